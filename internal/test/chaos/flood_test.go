@@ -12,8 +12,6 @@ import (
 
 	"github.com/gobwas/ws"
 
-	"blindpost/shared/client/skald"
-	"blindpost/shared/dialect/skald/skaldpb"
 	"blindpost/shared/gateway"
 )
 
@@ -158,18 +156,7 @@ func (f *flood) upgrade(ctx context.Context) {
 	}
 	f.accepted.Add(1)
 	victim, liar := f.s.members.newAgent(), f.s.members.newAgent()
-	err = f.s.handshake(w, func(nonce []byte) (*skaldpb.RelayFrame, error) {
-		a, err := skald.AgentAuth(victim.Identity)(nonce)
-		if err != nil {
-			return nil, err
-		}
-		b, err := skald.AgentAuth(liar.Identity)(nonce)
-		if err != nil {
-			return nil, err
-		}
-		a.GetAuth().Signature = b.GetAuth().GetSignature()
-		return a, nil
-	})
+	err = f.s.handshake(w, liar, victim.auth())
 	var refused *authError
 	if ctx.Err() == nil && (!errors.As(err, &refused) || refused.code != "invalid_signature") {
 		f.s.ledger.ReportFault("a wrong signature is answered with %v, want invalid_signature", err)

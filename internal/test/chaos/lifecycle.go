@@ -5,8 +5,6 @@ import (
 	"errors"
 	"sync/atomic"
 	"time"
-
-	"blindpost/shared/client/skald"
 )
 
 // lifecycle is an agent that in each round pairs a new phone, authorises it, sends it messages and
@@ -84,7 +82,7 @@ func (h *lifecycle) visit(ctx context.Context, phone *member) error {
 func (h *lifecycle) round(ctx context.Context) bool {
 	phone := h.s.register(h.s.members.newPhone(h.agent))
 	wasRevoked := false
-	var token skald.PairingToken
+	var token []byte
 	steps := []func(agent *peer) error{
 		func(agent *peer) (err error) {
 			token, err = h.s.pair(ctx, agent, phone, dialOptions{})
@@ -154,7 +152,7 @@ func (h *lifecycle) checkRefused(ctx context.Context, phone *member) error {
 }
 
 // checkTokenUsed makes sure that a token that has paired a phone pairs no other.
-func (h *lifecycle) checkTokenUsed(ctx context.Context, token skald.PairingToken) error {
+func (h *lifecycle) checkTokenUsed(ctx context.Context, token []byte) error {
 	other := h.s.members.newPhone(h.agent)
 	err := h.s.introduce(ctx, other, token, dialOptions{})
 	var refusal *authError

@@ -1,30 +1,24 @@
 package chaos
 
 import (
-	"crypto/rand"
 	"encoding/hex"
 	"fmt"
-	"io"
 	"net"
 	"runtime"
 	"sync/atomic"
 
+	"blindpost/internal/test/skald/rawpeer"
 	"blindpost/internal/test/suite"
-	"blindpost/shared/client/skald"
+	"blindpost/shared/dialect/skald/skaldpb"
 )
 
 // member is an agent or a phone.
 type member struct {
-	*skald.Identity
-	id     uint32 // names it in messages
-	name   string
-	ns     skald.NamespaceID
-	agent  bool
-	device string // push token
+	*rawpeer.Identity
+	id    uint32 // names it in messages
+	ns    rawpeer.Namespace
+	agent bool
 }
-
-// Format prints the name, whatever the verb; the identity would print its key.
-func (m *member) Format(f fmt.State, _ rune) { _, _ = io.WriteString(f, m.name) }
 
 // group is an agent and its phones.
 type group struct {
@@ -39,18 +33,11 @@ type memberFactory struct {
 }
 
 func (p *memberFactory) member(what string) *member {
-	id, err := skald.GenerateIdentity(rand.Reader)
-	if err != nil {
-		panic(fmt.Sprintf("chaos: %v", err)) // crypto/rand does not fail
-	}
-	m := &member{Identity: id, id: p.last.Add(1)}
-	m.name = fmt.Sprintf("%s %d", what, m.id)
-	key := id.PublicKey()
-	exchange := id.ExchangeKey()
-	seed := id.Seed()
-	p.secrets.Add("the Ed25519 key of "+m.name, key[:])
-	p.secrets.Add("the X25519 key of "+m.name, exchange[:])
-	p.secrets.Add("the seed of "+m.name, seed[:])
+	id := p.last.Add(1)
+	m := &member{Identity: rawpeer.New(fmt.Sprintf("%s %d", what, id)), id: id}
+	p.secrets.Add("the Ed25519 key of "+m.Name, m.Pub)
+	p.secrets.Add("the X25519 key of "+m.Name, m.Exchange)
+	p.secrets.Add("the seed of "+m.Name, m.Private.Seed())
 	return m
 }
 
@@ -59,7 +46,7 @@ func (p *memberFactory) newAgent() *member {
 	m := p.member("agent")
 	m.agent = true
 	m.ns = m.Namespace()
-	p.secrets.Add("the namespace of "+m.name, m.ns[:])
+	p.secrets.Add("the namespace of "+m.Name, m.ns)
 	return m
 }
 
@@ -67,31 +54,24 @@ func (p *memberFactory) newAgent() *member {
 func (p *memberFactory) newPhone(agent *member) *member {
 	m := p.member("phone")
 	m.ns = agent.ns
-	var token [32]byte
-	_, _ = rand.Read(token[:])
-	m.device = hex.EncodeToString(token[:])
-	p.secrets.Add("the device token of "+m.name, []byte(m.device))
+	m.Token = hex.EncodeToString(rawpeer.Random(32))
+	p.secrets.Add("the device token of "+m.Name, []byte(m.Token))
 	return m
 }
 
 // newToken makes a pairing token.
-func (p *memberFactory) newToken() (token skald.PairingToken) {
-	_, _ = rand.Read(token[:])
-	p.secrets.Add("a pairing token", token[:])
+func (p *memberFactory) newToken() []byte {
+	token := rawpeer.Random(32)
+	p.secrets.Add("a pairing token", token)
 	return token
 }
 
 // auth is how a member says who it is.
-func (m *member) auth() skald.AuthFunc {
+func (m *member) auth() *skaldpb.Auth {
 	if m.agent {
-		return skald.AgentAuth(m.Identity)
+		return m.AsAgent()
 	}
-	return skald.ClientAuth(m.Identity, m.ns, m.device, skald.PlatformIOS)
-}
-
-// introduce is how a phone asks to be paired.
-func (m *member) introduce(token skald.PairingToken) skald.AuthFunc {
-	return skald.PairingAuth(m.Identity, m.ns, token, m.device, skald.PlatformIOS)
+	return m.AsClient(m.ns)
 }
 
 // ownAddress gives each member a loopback address of its own, so that limits per

@@ -1,11 +1,9 @@
 package chaos
 
 import (
-	"bufio"
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -13,7 +11,7 @@ import (
 	"github.com/gobwas/ws"
 	"google.golang.org/protobuf/proto"
 
-	"blindpost/shared/client/skald"
+	"blindpost/internal/test/skald/rawpeer"
 	"blindpost/shared/dialect/skald/skaldpb"
 )
 
@@ -62,18 +60,10 @@ var errSilent = errors.New("the relay does not answer")
 
 var lastConnID atomic.Uint32
 
-// handshake authenticates, and registers the challenge as a secret.
-func (s *scenario) handshake(w *wire, auth skald.AuthFunc) error {
-	return Authenticate(w.nc, w.br, stepTimeout, func(nonce []byte) (*skaldpb.RelayFrame, error) {
-		s.secrets.Add("a challenge", nonce)
-		return auth(nonce)
-	})
-}
-
-// Authenticate answers the challenge on a new WebSocket, which nothing else may use meanwhile. br reads from nc.
-func Authenticate(nc net.Conn, br *bufio.Reader, timeout time.Duration, auth skald.AuthFunc) error {
-	w := &wire{nc: nc, br: br}
-	if err := nc.SetReadDeadline(time.Now().Add(timeout)); err != nil {
+// handshake answers the challenge of a new connection with auth, which signer signs. It registers the
+// challenge as a secret.
+func (s *scenario) handshake(w *wire, signer *member, auth *skaldpb.Auth) error {
+	if err := w.nc.SetReadDeadline(time.Now().Add(stepTimeout)); err != nil {
 		return fmt.Errorf("failed to begin: %w", err)
 	}
 	f, err := w.readFrame()
@@ -84,11 +74,8 @@ func Authenticate(nc net.Conn, br *bufio.Reader, timeout time.Duration, auth ska
 	if len(nonce) != 32 {
 		return fmt.Errorf("the first frame is %T, want a challenge", f.GetFrame())
 	}
-	reply, err := auth(nonce)
-	if err != nil {
-		return err
-	}
-	if err := w.send(reply); err != nil {
+	s.secrets.Add("a challenge", nonce)
+	if err := w.send(signer.Answer(nonce, auth)); err != nil {
 		return err
 	}
 	if f, err = w.readFrame(); err != nil {
@@ -100,7 +87,7 @@ func Authenticate(nc net.Conn, br *bufio.Reader, timeout time.Duration, auth ska
 	case f.GetAuthOk() == nil:
 		return fmt.Errorf("the answer to Auth is %T, want AuthOk or AuthError", f.GetFrame())
 	}
-	return nc.SetDeadline(time.Time{})
+	return w.nc.SetDeadline(time.Time{})
 }
 
 // readFrame returns the next frame that is no ping.
@@ -129,11 +116,7 @@ func decode(b []byte) (*skaldpb.RelayFrame, error) {
 }
 
 func (w *wire) send(f *skaldpb.RelayFrame) error {
-	b, err := proto.Marshal(f)
-	if err != nil {
-		return fmt.Errorf("failed to encode a frame: %w", err)
-	}
-	return w.write(ws.NewBinaryFrame(b))
+	return w.write(ws.NewBinaryFrame(rawpeer.Marshal(f)))
 }
 
 // login connects and authenticates, and reads no further.
@@ -143,7 +126,7 @@ func (s *scenario) login(ctx context.Context, m *member, v dialOptions) (*peer, 
 		return nil, err
 	}
 	p := &peer{s: s, m: m, w: w, connID: lastConnID.Add(1), done: make(chan struct{})}
-	if err := s.handshake(w, m.auth()); err != nil {
+	if err := s.handshake(w, m, m.auth()); err != nil {
 		w.abort()
 		return nil, err
 	}
@@ -333,7 +316,7 @@ func (p *peer) ask(answered func()) error {
 	p.mu.Lock()
 	p.asked = append(p.asked, answered)
 	p.mu.Unlock()
-	return p.w.send(&skaldpb.RelayFrame{Frame: &skaldpb.RelayFrame_PresenceRequest{PresenceRequest: &skaldpb.PresenceRequest{}}})
+	return p.w.send(rawpeer.PresenceRequest())
 }
 
 // barrier waits until the relay has handled all that was sent before. It returns
@@ -369,11 +352,7 @@ func (p *peer) barrier() (refused int, err error) {
 func (p *peer) post(size int, messages ...Message) error {
 	frames := make([]ws.Frame, 0, len(messages))
 	for _, l := range messages {
-		f, err := p.s.encode(l, size)
-		if err != nil {
-			return err
-		}
-		frames = append(frames, f)
+		frames = append(frames, p.s.encode(l, size))
 	}
 	return p.w.write(frames...)
 }

@@ -11,10 +11,9 @@ import (
 
 	"github.com/gobwas/ws"
 	"golang.org/x/sync/errgroup"
-	"google.golang.org/protobuf/proto"
 
+	"blindpost/internal/test/skald/rawpeer"
 	"blindpost/internal/test/suite"
-	"blindpost/shared/client/skald"
 	"blindpost/shared/dialect/skald/skaldpb"
 )
 
@@ -35,42 +34,33 @@ type scenario struct {
 	unconfirmed atomic.Int64
 
 	mu    sync.Mutex
-	byKey map[skald.PublicKey]*member
+	byKey map[string]*member
 	byID  map[uint32]*member
 }
 
 func (s *scenario) register(m *member) *member {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.byKey[m.PublicKey()] = m
+	s.byKey[string(m.Pub)] = m
 	s.byID[m.id] = m
 	return m
 }
 
 // memberByKey finds a member by its key.
 func (s *scenario) memberByKey(key []byte) *member {
-	if len(key) != skald.KeySize {
-		return nil
-	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.byKey[skald.PublicKey(key)]
+	return s.byKey[string(key)]
 }
 
 // encode makes the frame of a message.
-func (s *scenario) encode(l Message, size int) (ws.Frame, error) {
+func (s *scenario) encode(l Message, size int) ws.Frame {
 	s.mu.Lock()
 	to := s.byID[l.To]
 	s.mu.Unlock()
 	ciphertext, nonce := s.codec.encode(l, size)
-	key := to.PublicKey()
-	b, err := proto.Marshal(&skaldpb.RelayFrame{Frame: &skaldpb.RelayFrame_Message{Message: &skaldpb.Message{
-		Ciphertext: ciphertext, Nonce: nonce, Peer: key[:], Live: l.Live,
-	}}})
-	if err != nil {
-		return ws.Frame{}, fmt.Errorf("failed to encode a message: %w", err)
-	}
-	return ws.NewBinaryFrame(b), nil
+	content := rawpeer.Content{Ciphertext: ciphertext, Nonce: nonce, Live: l.Live}
+	return ws.NewBinaryFrame(rawpeer.Marshal(content.To(to.Pub)))
 }
 
 // mustConnect is like connect, but fails the test on an error.
@@ -124,18 +114,16 @@ func (s *scenario) each(n int, do func(i int) error) error {
 
 // pair introduces a phone to its agent, with a token of its own. It is pending
 // afterwards.
-func (s *scenario) pair(ctx context.Context, agent *peer, ph *member, v dialOptions) (skald.PairingToken, error) {
+func (s *scenario) pair(ctx context.Context, agent *peer, ph *member, v dialOptions) ([]byte, error) {
 	token := s.members.newToken()
 	ttl := cmp.Or(s.window, 60)
-	_, err := agent.request(
-		&skaldpb.RelayFrame{Frame: &skaldpb.RelayFrame_PairingStart{PairingStart: &skaldpb.PairingStart{PairingToken: token[:], Ttl: ttl}}},
+	_, err := agent.request(rawpeer.PairingStart(token, ttl),
 		func(f *skaldpb.RelayFrame) bool { return f.GetPairingReady() != nil })
 	if err != nil {
 		return token, fmt.Errorf("failed to open a window: %w", err)
 	}
-	key := ph.PublicKey()
 	paired := agent.expect(func(f *skaldpb.RelayFrame) bool {
-		return bytes.Equal(f.GetClientPaired().GetClientEd25519Pub(), key[:])
+		return bytes.Equal(f.GetClientPaired().GetClientEd25519Pub(), ph.Pub)
 	})
 	if err := s.introduce(ctx, ph, token, v); err != nil {
 		return token, err
@@ -147,13 +135,13 @@ func (s *scenario) pair(ctx context.Context, agent *peer, ph *member, v dialOpti
 }
 
 // introduce lets a phone ask to be paired.
-func (s *scenario) introduce(ctx context.Context, ph *member, token skald.PairingToken, v dialOptions) error {
+func (s *scenario) introduce(ctx context.Context, ph *member, token []byte, v dialOptions) error {
 	w, err := dialWire(ctx, s.relay.Address, s.relay.TLS, v)
 	if err != nil {
 		return err
 	}
 	defer w.abort()
-	if err := s.handshake(w, ph.introduce(token)); err != nil {
+	if err := s.handshake(w, ph, ph.AsPairing(ph.ns, token)); err != nil {
 		return fmt.Errorf("failed to pair: %w", err)
 	}
 	return nil
@@ -169,13 +157,11 @@ func (s *scenario) dialOptionsOf(m *member) dialOptions {
 
 // authorize declares exactly these phones as the list.
 func (p *peer) authorize(phones ...*member) error {
-	list := &skaldpb.Authorize{}
+	var keys [][]byte
 	for _, ph := range phones {
-		key := ph.PublicKey()
-		list.Clients = append(list.Clients, key[:])
+		keys = append(keys, ph.Pub)
 	}
-	f, err := p.request(
-		&skaldpb.RelayFrame{Frame: &skaldpb.RelayFrame_Authorize{Authorize: list}},
+	f, err := p.request(rawpeer.Authorize(keys...),
 		func(f *skaldpb.RelayFrame) bool { return f.GetAuthorizeOk() != nil })
 	if err != nil {
 		return fmt.Errorf("failed to authorise: %w", err)
@@ -205,6 +191,6 @@ func (s *scenario) wantAudit() Totals {
 }
 
 func (s *scenario) init() {
-	s.byKey = make(map[skald.PublicKey]*member)
+	s.byKey = make(map[string]*member)
 	s.byID = make(map[uint32]*member)
 }
