@@ -14,7 +14,7 @@ import (
 )
 
 var (
-	chaosFlag  = flag.Bool("chaos", false, "run the scenarios; with -short in under a minute")
+	chaosFlag  = flag.Bool("chaos", false, "run TestFaults and TestFloods; -short selects their short forms")
 	seedFlag   = flag.Uint64("seed", 0, "seed of the random choices; 0 means $START, or 1")
 	binaryFlag = flag.String("binary", "", "path of a prebuilt relay binary")
 )
@@ -36,9 +36,9 @@ type run struct {
 	secrets *suite.Secrets
 }
 
-// TestChaos injects crashes, disk faults and network faults into the real relay binary, and checks
-// that no accepted message is lost and no secret is logged.
-func TestChaos(t *testing.T) {
+// newRun skips the test unless -chaos is set. When the test ends, the run searches its logs for secrets.
+func newRun(t *testing.T) *run {
+	t.Helper()
 	if !*chaosFlag {
 		t.Skip("only with -chaos; make chaos does it")
 	}
@@ -56,6 +56,13 @@ func TestChaos(t *testing.T) {
 	u.secrets.Add("payload", u.codec.body[:])
 	u.secrets.Add("a nonce", u.codec.nonce[:])
 	t.Cleanup(func() { u.wantNoLeaks(t) })
+	return u
+}
+
+// TestFaults injects crashes, disk faults and network faults into the real relay binary, and checks
+// that no accepted message is lost and no secret is logged.
+func TestFaults(t *testing.T) {
+	u := newRun(t)
 	for _, tt := range []struct {
 		name string
 		play func(*testing.T, *run)
@@ -66,7 +73,6 @@ func TestChaos(t *testing.T) {
 		{"FullDisk", testFullDisk, false},
 		{"HalfCommit", testHalfCommit, false},
 		{"Storm", testStorm, false},
-		{"Flood", testFlood, false},
 		{"Soak", testSoak, false},
 		{"Vanish", testVanish, true},
 		{"Stopped", testStopped, true},
@@ -91,12 +97,13 @@ func (u *run) newScenario(t *testing.T, data string, flags ...string) *scenario 
 		"--messages-per-minute", "0", "--control-frames-per-minute", "0",
 		"--shutdown-spread", "0s", "--log-level", "debug", "--pprof",
 	}, flags...)
-	s := &scenario{
-		t: t, relay: NewRelay(t, u.binary, u.files, data, flags...),
-		ledger: NewLedger(), codec: u.codec, secrets: u.secrets, members: memberFactory{secrets: u.secrets},
-	}
-	s.init()
-	return s
+	return u.newDefaultScenario(t, data, flags...)
+}
+
+// newDefaultScenario is like newScenario, but the relay has its default settings apart from flags.
+func (u *run) newDefaultScenario(t *testing.T, data string, flags ...string) *scenario {
+	t.Helper()
+	return scenarioOf(t, NewRelay(t, u.binary, u.files, data, flags...), u.codec, u.secrets)
 }
 
 // wantNoLeaks searches all logs and metrics of the relays for secrets.

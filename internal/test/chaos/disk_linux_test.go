@@ -153,22 +153,27 @@ type disk struct {
 	refused error // why the mount failed, if it did
 }
 
-// newDisk mounts a tmpfs of 24 MB and detaches it at once. An open file descriptor keeps it alive, so
-// it disappears with this process, even after a crash.
+// newDisk mounts a tmpfs of 24 MB.
 func newDisk(t *testing.T) *disk {
 	t.Helper()
 	d := &disk{t: t, folder: t.TempDir()}
 	d.refused = syscall.Mount("chaos", d.folder, "tmpfs", 0, "size=24m,mode=700")
-	if d.refused != nil {
-		return d
+	if d.refused == nil {
+		d.folder = detach(t, d.folder)
 	}
-	root, err := os.Open(d.folder)
-	if err := errors.Join(err, syscall.Unmount(d.folder, syscall.MNT_DETACH)); err != nil {
+	return d
+}
+
+// detach unmounts a folder, and returns a path to its file system. An open file descriptor keeps that alive, so
+// it disappears with this process, even after a crash.
+func detach(t *testing.T, folder string) string {
+	t.Helper()
+	root, err := os.Open(folder)
+	if err := errors.Join(err, syscall.Unmount(folder, syscall.MNT_DETACH)); err != nil {
 		t.Fatalf("failed to use the small disk: %v", err)
 	}
 	t.Cleanup(func() { _ = root.Close() })
-	d.folder = fmt.Sprintf("/proc/%d/fd/%d", os.Getpid(), root.Fd())
-	return d
+	return fmt.Sprintf("/proc/%d/fd/%d", os.Getpid(), root.Fd())
 }
 
 func (d *disk) String() string {

@@ -2,7 +2,6 @@ package chaos
 
 import (
 	"context"
-	"errors"
 	"sync/atomic"
 	"time"
 )
@@ -116,9 +115,7 @@ func (h *lifecycle) round(ctx context.Context) bool {
 
 // write sends some stored messages.
 func (h *lifecycle) write(agent *peer, to *member) error {
-	agent.mu.Lock()
-	before := agent.refused
-	agent.mu.Unlock()
+	before := agent.refusals()
 	var messages []Message
 	for range 4 {
 		messages = append(messages, h.s.ledger.Write(h.agent.id, to.id, false))
@@ -144,8 +141,7 @@ func (h *lifecycle) checkRefused(ctx context.Context, phone *member) error {
 		h.s.ledger.ReportFault("%s was let in without being authorised", phone)
 		return nil
 	}
-	var refusal *authError
-	if errors.As(err, &refusal) && refusal.code == "unauthorized" {
+	if refusedWith(err, "unauthorized") {
 		return nil
 	}
 	return err
@@ -155,11 +151,10 @@ func (h *lifecycle) checkRefused(ctx context.Context, phone *member) error {
 func (h *lifecycle) checkTokenUsed(ctx context.Context, token []byte) error {
 	other := h.s.members.newPhone(h.agent)
 	err := h.s.introduce(ctx, other, token, dialOptions{})
-	var refusal *authError
 	switch {
 	case err == nil:
 		h.s.ledger.ReportFault("a pairing token of %s has paired two phones", h.agent)
-	case errors.As(err, &refusal) && refusal.code == "pairing_closed":
+	case refusedWith(err, "pairing_closed"):
 	default:
 		return err
 	}

@@ -8,7 +8,6 @@ import (
 	"sync/atomic"
 
 	"blindpost/internal/test/skald/rawpeer"
-	"blindpost/internal/test/suite"
 	"blindpost/shared/dialect/skald/skaldpb"
 )
 
@@ -28,7 +27,7 @@ type group struct {
 
 // memberFactory creates members, and registers their keys and tokens as secrets.
 type memberFactory struct {
-	secrets *suite.Secrets
+	secrets secretList
 	last    atomic.Uint32
 }
 

@@ -56,6 +56,12 @@ type authError struct{ code string }
 
 func (e *authError) Error() string { return "the relay refuses: " + e.code }
 
+// refusedWith reports whether err is the refusal of an Auth with this code.
+func refusedWith(err error, code string) bool {
+	var refusal *authError
+	return errors.As(err, &refusal) && refusal.code == code
+}
+
 var errSilent = errors.New("the relay does not answer")
 
 var lastConnID atomic.Uint32
@@ -125,6 +131,11 @@ func (s *scenario) login(ctx context.Context, m *member, v dialOptions) (*peer, 
 	if err != nil {
 		return nil, err
 	}
+	return s.loginOver(w, m)
+}
+
+// loginOver is like login, for a connection that is open. It ends that connection on an error.
+func (s *scenario) loginOver(w *wire, m *member) (*peer, error) {
 	p := &peer{s: s, m: m, w: w, connID: lastConnID.Add(1), done: make(chan struct{})}
 	if err := s.handshake(w, m, m.auth()); err != nil {
 		w.abort()
@@ -323,12 +334,7 @@ func (p *peer) ask(answered func()) error {
 // how many messages it has refused since the connection began.
 func (p *peer) barrier() (refused int, err error) {
 	answered := make(chan int, 1)
-	err = p.ask(func() {
-		p.mu.Lock()
-		defer p.mu.Unlock()
-		answered <- p.refused
-	})
-	if err != nil {
+	if err := p.ask(func() { answered <- p.refusals() }); err != nil {
 		return 0, err
 	}
 	timeout := time.NewTimer(stepTimeout)
@@ -346,6 +352,13 @@ func (p *peer) barrier() (refused int, err error) {
 	case <-timeout.C:
 		return 0, errSilent
 	}
+}
+
+// refusals returns how many messages the relay has refused with queue_full since the connection began.
+func (p *peer) refusals() int {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.refused
 }
 
 // post writes messages. Nothing is known about them before the next barrier.

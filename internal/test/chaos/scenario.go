@@ -24,7 +24,7 @@ type scenario struct {
 	relay   *Relay
 	ledger  *Ledger
 	codec   *payloadCodec
-	secrets *suite.Secrets
+	secrets secretList
 	members memberFactory
 	dialAs  func(*member) dialOptions // if set, chooses each member's source address
 	window  uint32                    // seconds that a pairing window is open; 60 if not set
@@ -36,6 +36,18 @@ type scenario struct {
 	mu    sync.Mutex
 	byKey map[string]*member
 	byID  map[uint32]*member
+}
+
+// secretList collects what the relay must not log.
+type secretList interface {
+	Add(of string, secret []byte)
+}
+
+func scenarioOf(t *testing.T, r *Relay, codec *payloadCodec, secrets secretList) *scenario {
+	return &scenario{
+		t: t, relay: r, ledger: NewLedger(), codec: codec, secrets: secrets, members: memberFactory{secrets: secrets},
+		byKey: make(map[string]*member), byID: make(map[uint32]*member),
+	}
 }
 
 func (s *scenario) register(m *member) *member {
@@ -188,9 +200,4 @@ func (s *scenario) wantAllArrived() Totals {
 func (s *scenario) wantAudit() Totals {
 	s.t.Helper()
 	return s.ledger.WantAllArrived(s.t, 0)
-}
-
-func (s *scenario) init() {
-	s.byKey = make(map[string]*member)
-	s.byID = make(map[uint32]*member)
 }

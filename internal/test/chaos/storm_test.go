@@ -19,10 +19,6 @@ func perAddress(limit string) []string {
 	return []string{"--connections-per-ip", limit}
 }
 
-// stormBound is how long 2,000 clients may take to be back. On a machine of two
-// cores that does nothing else they take 2 to 4 s.
-const stormBound = 90 * time.Second
-
 // 2,000 clients come back at once, first because their connections broke, while
 // others are served; then because the relay was killed. Each has its own address,
 // and the limit of 30 connections a minute is in force.
@@ -94,7 +90,7 @@ func testStorm(t *testing.T, u *run) {
 	s.relay.Stop()
 	s.relay.WantNoErrors()
 	report("storm", began, "%d clients with TLS at once (prepared in %.1f s), back with %d messages waiting in %v, after a cut in %v, after a kill in %v, bound %v; bystanders: live %v, login %v; %d came again",
-		clients, prepared.Seconds(), stored, first, second, third, stormBound, live, login, sum.Repeated)
+		clients, prepared.Seconds(), stored, first, second, third, returnBound, live, login, sum.Repeated)
 }
 
 // wantNoInternal fails the test if a connection was closed for a fault of the
@@ -123,7 +119,7 @@ func (r reconnectWave) String() string {
 func (s *scenario) connectAll(members []*member) reconnectWave {
 	s.t.Helper()
 	began := time.Now()
-	ctx, cancel := context.WithTimeout(s.t.Context(), stormBound)
+	ctx, cancel := context.WithTimeout(s.t.Context(), returnBound)
 	defer cancel()
 	r := reconnectWave{peers: make([]*peer, len(members))}
 	var again atomic.Int64
@@ -154,7 +150,7 @@ func (s *scenario) connectAll(members []*member) reconnectWave {
 		s.t.Cleanup(p.w.abort)
 	}
 	if late > 0 {
-		s.t.Fatalf("%d of %d clients are not back after %v, with %d tries repeated", late, len(members), stormBound, r.retries)
+		s.t.Fatalf("%d of %d clients are not back after %v, with %d tries repeated", late, len(members), returnBound, r.retries)
 	}
 	return r
 }

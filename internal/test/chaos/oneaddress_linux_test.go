@@ -19,13 +19,9 @@ import (
 // signature. Other addresses open 300 connections that send nothing. Legitimate clients (the probe)
 // must keep working, and afterwards the relay's file descriptors and goroutines must return to their
 // earlier numbers.
-func testFlood(t *testing.T, u *run) {
+func testOneAddress(t *testing.T, u *run) {
 	began := time.Now()
-	if ownAddress(&member{}).from == nil {
-		report("flood", began, "NOT RUN: this system has one loopback address only")
-		t.Skip("one loopback address only")
-	}
-	s := u.newScenario(t, t.TempDir(), append(perAddress("30"), "--challenge-timeout", "3s")...)
+	s := u.newScenario(t, t.TempDir(), "--connections-per-ip", "30", "--challenge-timeout", "3s")
 	s.dialAs = ownAddress
 	s.relay.Serve()
 	probe := s.probe(s.newGroups(1, 2)[0])
@@ -55,7 +51,7 @@ func testFlood(t *testing.T, u *run) {
 	ctx, stop := context.WithCancel(t.Context())
 	defer stop()
 	time.AfterFunc(shortOrFull(3*time.Second, 10*time.Second), stop)
-	f := &flood{s: s, from: net.IPv4(127, 0, 0, 9)}
+	f := &connectionFlood{s: s, from: net.IPv4(127, 0, 0, 9)}
 	f.run(ctx)
 	live, login := probe.end()
 	s.relay.scrape()
@@ -82,7 +78,7 @@ func testFlood(t *testing.T, u *run) {
 	s.wantAllArrived()
 	s.relay.Stop()
 	s.relay.WantNoErrors()
-	report("flood", began, "%d connections from one address (%.0f/s: %d accepted, %d refused with 429, %d bare, %d broken off), %d silent ones closed after 3 s; bystanders: live %v, login %v",
+	report("one address", began, "%d connections from one address (%.0f/s: %d accepted, %d refused with 429, %d bare, %d broken off), %d silent ones closed after 3 s; bystanders: live %v, login %v",
 		f.total(), f.rate(), f.accepted.Load(), f.refused.Load(), f.bare.Load(), f.broken.Load(), timedOut.Load(), live, login)
 }
 
@@ -100,8 +96,8 @@ func (s *scenario) wantTimeout(w *wire) bool {
 	}
 }
 
-// flood opens connections from one address as fast as it can, and counts the outcomes.
-type flood struct {
+// connectionFlood opens connections from one address as fast as it can, and counts the outcomes.
+type connectionFlood struct {
 	s    *scenario
 	from net.IP
 
@@ -110,13 +106,13 @@ type flood struct {
 	took time.Duration
 }
 
-func (f *flood) total() int64 {
+func (f *connectionFlood) total() int64 {
 	return f.accepted.Load() + f.refused.Load() + f.bare.Load() + f.broken.Load()
 }
 
-func (f *flood) rate() float64 { return float64(f.total()) / f.took.Seconds() }
+func (f *connectionFlood) rate() float64 { return float64(f.total()) / f.took.Seconds() }
 
-func (f *flood) run(ctx context.Context) {
+func (f *connectionFlood) run(ctx context.Context) {
 	began := time.Now()
 	var attackers sync.WaitGroup
 	for i := range 12 {
@@ -138,7 +134,7 @@ func (f *flood) run(ctx context.Context) {
 }
 
 // upgrade opens a WebSocket, and if that is accepted, sends an Auth with a wrong signature.
-func (f *flood) upgrade(ctx context.Context) {
+func (f *connectionFlood) upgrade(ctx context.Context) {
 	w, err := dialWire(ctx, f.s.relay.Address, f.s.relay.TLS, dialOptions{from: f.from})
 	var status ws.StatusError
 	switch {
@@ -155,18 +151,21 @@ func (f *flood) upgrade(ctx context.Context) {
 		return
 	}
 	f.accepted.Add(1)
-	victim, liar := f.s.members.newAgent(), f.s.members.newAgent()
-	err = f.s.handshake(w, liar, victim.auth())
-	var refused *authError
-	if ctx.Err() == nil && (!errors.As(err, &refused) || refused.code != "invalid_signature") {
+	err = f.s.signForAnother(w)
+	if ctx.Err() == nil && !refusedWith(err, "invalid_signature") {
 		f.s.ledger.ReportFault("a wrong signature is answered with %v, want invalid_signature", err)
 	}
 	w.abort()
 }
 
+// signForAnother answers the challenge as one agent, with the signature of another.
+func (s *scenario) signForAnother(w *wire) error {
+	return s.handshake(w, s.members.newAgent(), s.members.newAgent().auth())
+}
+
 // openOnly opens a TCP connection, sends plain HTTP in place of a TLS handshake, and resets it after
 // hold.
-func (f *flood) openOnly(ctx context.Context, hold time.Duration) {
+func (f *connectionFlood) openOnly(ctx context.Context, hold time.Duration) {
 	nc, err := dialTCP(ctx, f.s.relay.Address, dialOptions{from: f.from})
 	if err != nil {
 		if !errors.Is(err, syscall.EADDRNOTAVAIL) {

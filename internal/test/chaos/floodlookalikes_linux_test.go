@@ -1,9 +1,6 @@
-//go:build linux && strangers
-
-package strangers
+package chaos
 
 import (
-	"bufio"
 	"bytes"
 	"context"
 	"crypto/tls"
@@ -38,7 +35,7 @@ func (s *floodClient) helloBy(ctx context.Context, send func(nc net.Conn, hello 
 	}
 	defer nc.Close()
 	hello := &recorder{}
-	_ = tls.Client(hello, s.relay.TLS).HandshakeContext(ctx) // fails after it has written the ClientHello
+	_ = tls.Client(hello, s.scenario.relay.TLS).HandshakeContext(ctx) // fails after it has written the ClientHello
 	if err := send(nc, hello.Bytes()); err != nil {
 		return err
 	}
@@ -63,7 +60,7 @@ func oldRequests(ctx context.Context, s *floodClient) error {
 	}
 	defer c.Close()
 	many := strings.Repeat("GET /healthz HTTP/1.0\r\nConnection: keep-alive\r\n\r\n", 50)
-	for pause(ctx, 100*time.Millisecond) {
+	for sleep(ctx, 100*time.Millisecond) {
 		if _, err := io.WriteString(c, many); err != nil {
 			return err
 		}
@@ -73,43 +70,29 @@ func oldRequests(ctx context.Context, s *floodClient) error {
 
 // wideUpgrades requests upgrades with as many headers as the relay allows.
 func wideUpgrades(ctx context.Context, s *floodClient) error {
-	c, _, err := s.upgrade(ctx, "/v1/ws", strings.Split(strings.Repeat("X: "+strings.Repeat("y", 60)+"\n", 240), "\n")[:240]...)
+	w, err := s.upgrade(ctx, "/v1/ws", strings.Split(strings.Repeat("X: "+strings.Repeat("y", 60)+"\n", 240), "\n")[:240]...)
 	if err != nil {
 		return err
 	}
-	return c.Close()
+	return w.nc.Close()
 }
 
 // The next three floods authenticate as a new agent. They send pings of the maximum size, messages
 // in one-byte fragments, and frames that claim to be compressed.
 func largePings(ctx context.Context, s *floodClient) error {
-	return s.raw(ctx, func(c *tls.Conn) error { return ws.WriteFrame(c, ws.MaskFrame(ws.NewPingFrame(make([]byte, 125)))) }, time.Millisecond)
+	return s.repeat(ctx, time.Millisecond, 1, func(int) ws.Frame { return ws.NewPingFrame(make([]byte, 125)) })
 }
 
 func tinyFragments(ctx context.Context, s *floodClient) error {
-	first := true
-	return s.raw(ctx, func(c *tls.Conn) error {
-		w := bufio.NewWriter(c)
-		for range 1000 {
-			code := ws.OpContinuation
-			if first {
-				code = ws.OpBinary
-				first = false
-			}
-			if err := ws.WriteFrame(w, ws.MaskFrame(ws.NewFrame(code, false, []byte{8}))); err != nil {
-				return err
-			}
-		}
-		return w.Flush()
-	}, 50*time.Millisecond)
+	return s.repeat(ctx, 50*time.Millisecond, 1000, func(n int) ws.Frame { return fragment(n, []byte{8}) })
 }
 
 func compressed(ctx context.Context, s *floodClient) error {
-	return s.raw(ctx, func(c *tls.Conn) error {
+	return s.repeat(ctx, time.Millisecond, 1, func(int) ws.Frame {
 		f := ws.NewBinaryFrame(make([]byte, 1000))
 		f.Header.Rsv = ws.Rsv(true, false, false)
-		return ws.WriteFrame(c, ws.MaskFrame(f))
-	}, time.Millisecond)
+		return f
+	})
 }
 
 // slowChains sends a claim with an invalid certificate chain, byte by byte.

@@ -1,6 +1,4 @@
-//go:build linux && strangers
-
-package strangers
+package chaos
 
 import (
 	"bufio"
@@ -8,16 +6,12 @@ import (
 	"crypto/tls"
 	"encoding/base64"
 	"fmt"
-	"math/rand/v2"
 	"net"
 	"net/http"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
-
-	"blindpost/internal/test/chaos"
-	"blindpost/shared/base/backoff"
 )
 
 // flood describes one kind of abusive traffic.
@@ -35,18 +29,18 @@ type flood struct {
 type stage string
 
 const (
-	connected stage = "connected"
-	encrypted stage = "finished the TLS handshake"
-	upgraded  stage = "opened a WebSocket"
-	rejected  stage = "had its signature rejected"
-	admitted  stage = "authenticated"
-	completed stage = "ran to its end"
+	connected     stage = "connected"
+	encrypted     stage = "finished the TLS handshake"
+	upgraded      stage = "opened a WebSocket"
+	rejected      stage = "had its signature rejected"
+	authenticated stage = "authenticated"
+	completed     stage = "ran to its end"
 )
 
 // floodRun runs the clients of one flood, and counts their outcomes.
 type floodRun struct {
-	relay  *chaos.Relay
-	number int
+	scenario *scenario
+	number   int
 	flood
 	done, refused atomic.Int64
 	effective     atomic.Int64 // the attempts that have reached flood.needs
@@ -70,7 +64,7 @@ func (c *floodRun) run(ctx context.Context) {
 	for i := range c.addresses * c.each {
 		s := &floodClient{floodRun: c, from: net.IPv4(127, byte(100+c.number), byte(i%c.addresses), 1)}
 		all.Go(func() {
-			for pause(ctx, jitter(c.pause)) {
+			for sleep(ctx, jitter(c.pause)) {
 				if err := c.once(ctx, s); err != nil {
 					c.refused.Add(1)
 				} else {
@@ -83,13 +77,9 @@ func (c *floodRun) run(ctx context.Context) {
 	all.Wait()
 }
 
-func pause(ctx context.Context, d time.Duration) bool { return backoff.Sleep(ctx, d) == nil }
-
-func jitter(d time.Duration) time.Duration { return d/2 + rand.N(d) }
-
 // tcp and tls dial. What they return is closed when ctx ends.
 func (s *floodClient) tcp(ctx context.Context) (net.Conn, error) {
-	nc, err := dial(ctx, s.relay, s.from)
+	nc, err := dialTCP(ctx, s.scenario.relay.Address, dialOptions{from: s.from})
 	if err != nil {
 		return nil, err
 	}
@@ -104,7 +94,7 @@ func (s *floodClient) tls(ctx context.Context) (*tls.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	c := tls.Client(nc, s.relay.TLS)
+	c := tls.Client(nc, s.scenario.relay.TLS)
 	if err := c.HandshakeContext(ctx); err != nil {
 		_ = nc.Close()
 		return nil, err
@@ -114,10 +104,10 @@ func (s *floodClient) tls(ctx context.Context) (*tls.Conn, error) {
 }
 
 // upgrade opens a WebSocket.
-func (s *floodClient) upgrade(ctx context.Context, path string, header ...string) (*tls.Conn, *bufio.Reader, error) {
+func (s *floodClient) upgrade(ctx context.Context, path string, header ...string) (*wire, error) {
 	c, err := s.tls(ctx)
 	if err != nil {
-		return nil, nil, err
+		return nil, err
 	}
 	key := base64.StdEncoding.EncodeToString([]byte("0123456789abcdef"))
 	_, err = fmt.Fprintf(c, "GET %s HTTP/1.1\r\nHost: relay\r\nConnection: Upgrade\r\nUpgrade: websocket\r\nSec-WebSocket-Version: 13\r\nSec-WebSocket-Key: %s\r\n%s\r\n",
@@ -132,10 +122,19 @@ func (s *floodClient) upgrade(ctx context.Context, path string, header ...string
 	}
 	if err != nil {
 		_ = c.Close()
-		return nil, nil, err
+		return nil, err
 	}
 	s.reach(upgraded)
-	return c, br, nil
+	return &wire{nc: c, br: br}, nil
+}
+
+// login opens a WebSocket of Skald, and authenticates as m.
+func (s *floodClient) login(ctx context.Context, m *member) (*peer, error) {
+	w, err := s.upgrade(ctx, "/v1/ws")
+	if err != nil {
+		return nil, err
+	}
+	return s.scenario.loginOver(w, m)
 }
 
 // drip writes a byte now and then, until the relay or ctx ends it.
@@ -144,7 +143,7 @@ func drip(ctx context.Context, nc net.Conn, b []byte, every time.Duration) error
 		if _, err := nc.Write(b[i : i+1]); err != nil {
 			return err
 		}
-		if !pause(ctx, every) {
+		if !sleep(ctx, every) {
 			return nil
 		}
 	}

@@ -1,52 +1,17 @@
-//go:build linux && strangers
-
-package strangers
+package chaos
 
 import (
 	"context"
 	"fmt"
-	"net"
 	"os"
-	"path/filepath"
 	"testing"
 	"time"
-
-	"blindpost/internal/test/chaos"
-	"blindpost/internal/test/rig"
 )
 
-// open starts the binary with default settings and tight resource limits.
-func open(t *testing.T) (*chaos.Relay, resourceLimits) {
-	t.Helper()
-	binary := *binaryFlag
-	if binary == "" {
-		binary = rig.Build(t)
-	}
-	limits := newResourceLimits(t)
-	secret := filepath.Join(t.TempDir(), "aelos.secret")
-	if err := os.WriteFile(secret, []byte(aelosSecret), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	flags := append([]string{"--aelos-secret-file", secret}, limits.flags...)
-	if *profileFlag != "" {
-		flags = append(flags, "--pprof")
-	}
-	r := chaos.NewRelay(t, binary, t.TempDir(), filepath.Join(limits.folder, "data"), flags...)
-	r.Command = limits.command(binary)
-	r.Serve()
-	return r, limits
-}
-
-// dial opens a TCP connection from an address of 127.0.0.0/8.
-func dial(ctx context.Context, r *chaos.Relay, from net.IP) (net.Conn, error) {
-	d := net.Dialer{Timeout: 20 * time.Second, LocalAddr: &net.TCPAddr{IP: from}}
-	return d.DialContext(ctx, "tcp", r.Address)
-}
-
-// usage is the relay's peak use of resources. files counts open descriptors. file is the size of the
+// peakUsage is the relay's peak use of resources. files counts open descriptors. file is the size of the
 // database file in bytes, inUse and usable are its used and usable bytes, and ceiling is the most that
 // file may reach.
-type usage struct {
+type peakUsage struct {
 	files                  int
 	resident, file         int64
 	inUse, usable          int64
@@ -57,17 +22,17 @@ type usage struct {
 }
 
 // watch samples the relay's use of resources until end is called.
-func watch(t *testing.T, r *chaos.Relay) (end func() usage) {
+func watch(t *testing.T, r *Relay) (end func() peakUsage) {
 	ctx, stop := context.WithCancel(t.Context())
-	done := make(chan usage, 1)
+	done := make(chan peakUsage, 1)
 	go func() {
-		var u usage
-		for pause(ctx, 500*time.Millisecond) {
+		var u peakUsage
+		for sleep(ctx, 500*time.Millisecond) {
 			u.sample(r)
 		}
 		done <- u
 	}()
-	return func() usage {
+	return func() peakUsage {
 		stop()
 		u := <-done
 		if u.scrapes == 0 || u.failedScrapes > u.scrapes/20 {
@@ -81,7 +46,7 @@ func watch(t *testing.T, r *chaos.Relay) (end func() usage) {
 	}
 }
 
-func (u *usage) sample(r *chaos.Relay) {
+func (u *peakUsage) sample(r *Relay) {
 	if info, err := os.Stat(r.Database); err == nil {
 		u.file = max(u.file, info.Size())
 	}
@@ -106,7 +71,7 @@ func (u *usage) sample(r *chaos.Relay) {
 }
 
 // profile records a CPU profile for d, and writes it to file.
-func profile(r *chaos.Relay, file string, d time.Duration) error {
+func profile(r *Relay, file string, d time.Duration) error {
 	b, err := r.Fetch(fmt.Sprintf("/debug/pprof/profile?seconds=%d", int(d.Seconds())), d+stepTimeout)
 	if err != nil {
 		return fmt.Errorf("failed to get a profile: %w", err)

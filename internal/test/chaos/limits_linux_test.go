@@ -1,6 +1,4 @@
-//go:build linux && strangers
-
-package strangers
+package chaos
 
 import (
 	"errors"
@@ -10,7 +8,6 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
-	"syscall"
 	"testing"
 )
 
@@ -44,8 +41,7 @@ func newResourceLimits(t *testing.T) resourceLimits {
 	return p
 }
 
-// mount makes a small file system. It is detached at once, and stays reachable through a descriptor
-// until this process ends.
+// mount makes a small file system.
 func (p *resourceLimits) mount(t *testing.T, image string) error {
 	f, err := os.Create(image)
 	if err != nil {
@@ -60,12 +56,7 @@ func (p *resourceLimits) mount(t *testing.T, image string) error {
 	if out, err := exec.Command("mount", "-o", "loop", image, p.folder).CombinedOutput(); err != nil {
 		return fmt.Errorf("mount: %w %s", err, out)
 	}
-	root, err := os.Open(p.folder)
-	if err := errors.Join(err, syscall.Unmount(p.folder, syscall.MNT_DETACH)); err != nil {
-		return err
-	}
-	t.Cleanup(func() { _ = root.Close() })
-	p.folder = fmt.Sprintf("/proc/%d/fd/%d", os.Getpid(), root.Fd())
+	p.folder = detach(t, p.folder)
 	return nil
 }
 
@@ -74,7 +65,7 @@ func newCgroup(t *testing.T) string {
 	for _, c := range []struct{ root, limit string }{
 		{"/sys/fs/cgroup", "memory.max"}, {"/sys/fs/cgroup/memory", "memory.limit_in_bytes"},
 	} {
-		dir := filepath.Join(c.root, "blindpost-strangers-"+strconv.Itoa(os.Getpid()))
+		dir := filepath.Join(c.root, "blindpost-floods-"+strconv.Itoa(os.Getpid()))
 		if os.Mkdir(dir, 0o755) != nil {
 			continue
 		}

@@ -1,23 +1,15 @@
-//go:build linux && strangers
-
-package strangers
+package chaos
 
 import (
 	"context"
-	"crypto/tls"
 	"fmt"
 	"io"
-	"net"
-	"net/http"
 	"strings"
 	"time"
 
 	"github.com/gobwas/ws"
 
-	"blindpost/internal/test/chaos"
-	"blindpost/internal/test/util/wire"
 	"blindpost/shared/client/aelos"
-	"blindpost/shared/client/skald"
 )
 
 // floods lists all kinds of flood. "filler" and "pairings" store as much as they can. The others
@@ -31,27 +23,27 @@ var floods = []flood{
 	{name: "large-headers", addresses: 2, each: 2, pause: 300 * time.Millisecond, once: largeHeaders, needs: encrypted},
 	{name: "half-open", addresses: 3, each: 15, pause: time.Second, once: halfOpen, needs: upgraded},
 	{name: "wrong-keys", addresses: 4, each: 2, pause: 300 * time.Millisecond, once: wrongKeys, needs: rejected},
-	{name: "pings", addresses: 2, each: 2, pause: time.Second, once: pings, needs: admitted},
-	{name: "fragments", addresses: 2, each: 3, pause: time.Second, once: fragments, needs: admitted},
-	{name: "lists", addresses: 2, each: 2, pause: time.Second, once: lists, needs: admitted},
+	{name: "pings", addresses: 2, each: 2, pause: time.Second, once: pings, needs: authenticated},
+	{name: "fragments", addresses: 2, each: 3, pause: time.Second, once: fragments, needs: authenticated},
+	{name: "lists", addresses: 2, each: 2, pause: time.Second, once: lists, needs: authenticated},
 	{name: "filler", addresses: 12, each: 8, pause: 2 * time.Second, once: fill, needs: completed},
-	{name: "deaf", addresses: 4, each: 4, pause: time.Second, once: stalledReader, needs: admitted},
+	{name: "deaf", addresses: 4, each: 4, pause: time.Second, once: stalledReader, needs: authenticated},
 	{name: "claims", addresses: 6, each: 3, pause: 200 * time.Millisecond, once: claims, needs: completed},
 	{name: "slow-claims", addresses: 2, each: 20, pause: time.Second, once: slowClaims, needs: encrypted},
 	{name: "pairings", addresses: 4, each: 4, pause: 500 * time.Millisecond, once: pairings, needs: completed},
 	{name: "posts", addresses: 2, each: 15, pause: time.Second, once: posts, needs: encrypted},
 	{name: "pipes", addresses: 2, each: 20, pause: time.Second, once: pipes, needs: upgraded},
-	{name: "viewers", addresses: 2, each: 8, pause: time.Second, once: viewers, needs: admitted},
+	{name: "viewers", addresses: 2, each: 8, pause: time.Second, once: viewers, needs: authenticated},
 	{name: "hello-only", addresses: 3, each: 20, pause: 200 * time.Millisecond, once: helloOnly, needs: connected},
 	{name: "hello-bytes", addresses: 2, each: 10, pause: 200 * time.Millisecond, once: helloBytes, needs: connected},
 	{name: "many-keys", addresses: 40, each: 1, pause: time.Second, once: wrongKeys, needs: rejected},
 	{name: "http-1.0", addresses: 2, each: 3, pause: time.Second, once: oldRequests, needs: encrypted},
 	{name: "wide", addresses: 4, each: 2, pause: 500 * time.Millisecond, once: wideUpgrades, needs: upgraded},
-	{name: "large-pings", addresses: 2, each: 2, pause: time.Second, once: largePings, needs: admitted},
-	{name: "one-byte", addresses: 2, each: 2, pause: time.Second, once: tinyFragments, needs: admitted},
-	{name: "compressed", addresses: 2, each: 2, pause: time.Second, once: compressed, needs: admitted},
+	{name: "large-pings", addresses: 2, each: 2, pause: time.Second, once: largePings, needs: authenticated},
+	{name: "one-byte", addresses: 2, each: 2, pause: time.Second, once: tinyFragments, needs: authenticated},
+	{name: "compressed", addresses: 2, each: 2, pause: time.Second, once: compressed, needs: authenticated},
 	{name: "slow-chains", addresses: 2, each: 5, pause: time.Second, once: slowChains, needs: encrypted},
-	{name: "boats", addresses: 1, each: 2, pause: time.Second, once: boats, needs: admitted},
+	{name: "boats", addresses: 1, each: 2, pause: time.Second, once: boats, needs: authenticated},
 }
 
 // keepAlive holds an HTTP connection open with repeated health checks.
@@ -70,7 +62,7 @@ func keepAlive(ctx context.Context, s *floodClient) error {
 		if _, err := c.Read(buf); err != nil {
 			return err
 		}
-		if !pause(ctx, 3*time.Second) {
+		if !sleep(ctx, 3*time.Second) {
 			return nil
 		}
 	}
@@ -133,33 +125,29 @@ func largeHeaders(ctx context.Context, s *floodClient) error {
 }
 
 // halfOpen asks for an upgrade and says nothing more.
-func halfOpen(ctx context.Context, s *floodClient) error {
-	c, _, err := s.upgrade(ctx, "/v1/ws")
-	if err != nil {
-		return err
-	}
-	defer c.Close()
-	return readUntilClosed(c, 2*time.Minute)
-}
+func halfOpen(ctx context.Context, s *floodClient) error { return s.staySilent(ctx, "/v1/ws") }
 
 // pipes opens a connection to Skald's pipe endpoint, and never authenticates.
-func pipes(ctx context.Context, s *floodClient) error {
-	c, _, err := s.upgrade(ctx, "/v1/pipe")
+func pipes(ctx context.Context, s *floodClient) error { return s.staySilent(ctx, "/v1/pipe") }
+
+func (s *floodClient) staySilent(ctx context.Context, path string) error {
+	w, err := s.upgrade(ctx, path)
 	if err != nil {
 		return err
 	}
-	defer c.Close()
-	return readUntilClosed(c, 2*time.Minute)
+	defer w.abort()
+	return readUntilClosed(w.nc, 2*time.Minute)
 }
 
+// wrongKeys signs for somebody else.
 func wrongKeys(ctx context.Context, s *floodClient) error {
-	c, err := s.skald(ctx)
+	w, err := s.upgrade(ctx, "/v1/ws")
 	if err != nil {
 		return err
 	}
-	defer c.Abort()
-	_, err = c.Authenticate(ctx, wrongAuth)
-	if skald.IsCode(err, skald.CodeInvalidSignature) {
+	defer w.abort()
+	err = s.scenario.signForAnother(w)
+	if refusedWith(err, "invalid_signature") {
 		s.reach(rejected)
 	}
 	return err
@@ -167,39 +155,40 @@ func wrongKeys(ctx context.Context, s *floodClient) error {
 
 // pings authenticates as a new agent, and then sends only pings.
 func pings(ctx context.Context, s *floodClient) error {
-	return s.raw(ctx, func(c *tls.Conn) error { return ws.WriteFrame(c, ws.MaskFrame(ws.NewPingFrame(make([]byte, 100)))) }, time.Millisecond)
+	return s.repeat(ctx, time.Millisecond, 1, func(int) ws.Frame { return ws.NewPingFrame(make([]byte, 100)) })
 }
 
 // fragments sends a message that never ends.
 func fragments(ctx context.Context, s *floodClient) error {
-	first := true
-	return s.raw(ctx, func(c *tls.Conn) error {
-		code := ws.OpContinuation
-		if first {
-			code = ws.OpBinary
-			first = false
-		}
-		return ws.WriteFrame(c, ws.MaskFrame(ws.NewFrame(code, false, make([]byte, 8<<10))))
-	}, 100*time.Millisecond)
+	return s.repeat(ctx, 100*time.Millisecond, 1, func(n int) ws.Frame { return fragment(n, make([]byte, 8<<10)) })
 }
 
-// raw authenticates as a new agent, and then calls write repeatedly.
-func (s *floodClient) raw(ctx context.Context, write func(*tls.Conn) error, every time.Duration) error {
-	c, br, err := s.upgrade(ctx, "/v1/ws")
+// fragment returns fragment n of a binary message, counted from 0. It is never the last.
+func fragment(n int, payload []byte) ws.Frame {
+	if n == 0 {
+		return ws.NewFrame(ws.OpBinary, false, payload)
+	}
+	return ws.NewFrame(ws.OpContinuation, false, payload)
+}
+
+// repeat authenticates as a new agent, and then writes a batch of frames at each interval. frame makes the n-th.
+func (s *floodClient) repeat(ctx context.Context, every time.Duration, batch int, frame func(n int) ws.Frame) error {
+	p, err := s.login(ctx, s.scenario.members.newAgent())
 	if err != nil {
 		return err
 	}
-	defer c.Close()
-	if err := chaos.Authenticate(c, br, 20*time.Second, skald.AgentAuth(newIdentity())); err != nil {
-		return err
-	}
-	s.reach(admitted)
-	go func() { _, _ = io.Copy(io.Discard, br) }()
-	for {
-		if err := write(c); err != nil {
+	defer p.w.abort()
+	s.reach(authenticated)
+	go func() { _, _ = io.Copy(io.Discard, p.w.br) }()
+	frames := make([]ws.Frame, batch)
+	for n := 0; ; n += batch {
+		for i := range frames {
+			frames[i] = frame(n + i)
+		}
+		if err := p.w.write(frames...); err != nil {
 			return err
 		}
-		if !pause(ctx, every) {
+		if !sleep(ctx, every) {
 			return nil
 		}
 	}
@@ -243,36 +232,24 @@ func (s *floodClient) aelos(ctx context.Context, role string, claims aelos.Claim
 	if err != nil {
 		return err
 	}
-	c, br, err := s.upgrade(ctx, "/v1/aelos")
+	w, err := s.upgrade(ctx, "/v1/aelos")
 	if err != nil {
 		return err
 	}
-	defer c.Close()
+	defer w.abort()
 	hello := ws.NewTextFrame(aelos.Encode(aelos.Hello{Proto: 2, Role: role, Token: token}))
-	if err := ws.WriteFrame(c, ws.MaskFrame(hello)); err != nil {
+	if err := w.write(hello); err != nil {
 		return err
 	}
-	answer, err := wire.ReadServer(br)
+	_, answer, err := w.read()
 	if err != nil {
 		return err
 	}
-	control, _ := aelos.ParseControl(answer.Payload)
+	control, _ := aelos.ParseControl(answer)
 	if _, isWelcome := control.(aelos.Welcome); !isWelcome {
 		return errRefused
 	}
-	s.reach(admitted)
-	pause(ctx, stay)
+	s.reach(authenticated)
+	sleep(ctx, stay)
 	return nil
-}
-
-// skald dials with the library.
-func (s *floodClient) skald(ctx context.Context) (*skald.Conn, error) {
-	ctx, cancel := context.WithTimeout(ctx, 20*time.Second)
-	defer cancel()
-	return skald.Dial(ctx, "wss://"+s.relay.Address, skald.DialOptions{
-		HTTPClient: &http.Client{Transport: &http.Transport{
-			TLSClientConfig: s.relay.TLS.Clone(), DisableKeepAlives: true,
-			DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) { return dial(ctx, s.relay, s.from) },
-		}},
-	})
 }

@@ -1,11 +1,8 @@
-//go:build linux && strangers
-
-package strangers
+package chaos
 
 import (
 	"context"
 	"errors"
-	"fmt"
 	"net"
 	"net/http"
 	"sync"
@@ -13,30 +10,30 @@ import (
 	"testing"
 	"time"
 
-	"blindpost/internal/test/chaos"
 	"blindpost/shared/client/agentknock"
 )
 
 const (
-	others     = 8
-	askFor     = 10 * time.Second
-	askEvery   = 2 * time.Second       // for each other client, within its rate limit
-	wantsOpen  = 100                   // within the greedy client's connections per minute
-	mayBeOpen  = 64 + 4                // a few more than the default limit of open exchanges
-	resumeEach = 50 * time.Millisecond // the default frame rate of a connection
+	otherClients = 8
+	askFor       = 10 * time.Second
+	askEvery     = 2 * time.Second       // for each other client, within its rate limit
+	wantsOpen    = 100                   // within the greedy client's connections per minute
+	mayBeOpen    = 64 + 4                // a few more than the default limit of open exchanges
+	resumeEach   = 50 * time.Millisecond // the default frame rate of a connection
 )
 
-// TestGreedyClient checks that the relay limits the connections of one Agentknock client, and that the
+// testGreedyClient checks that the relay limits the connections of one Agentknock client, and that the
 // device's other clients keep working. The greedy client sends resume frames at the maximum rate on
 // each connection. The test prints the others' latency with and without it.
-func TestGreedyClient(t *testing.T) {
-	r, _ := open(t)
+func testGreedyClient(t *testing.T, u *run) {
+	began := time.Now()
+	confined, _ := u.serveConfined(t)
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
 	defer cancel()
 	last := byte(0)
 	at := func() *agentknock.Relay {
 		last++
-		return (&floodClient{floodRun: &floodRun{relay: r}, from: net.IPv4(127, 99, 0, last)}).agentknockRelay()
+		return confined.relay.agentknock(net.IPv4(127, 99, 0, last))
 	}
 	device := agentknock.NewDevice(at(), time.Now())
 	address := agentknock.NewAddress()
@@ -66,10 +63,10 @@ func TestGreedyClient(t *testing.T) {
 	}
 	greedy := client()
 	var clients []*agentknock.Client
-	for range others {
+	for range otherClients {
 		clients = append(clients, client())
 	}
-	ask := func() (all chaos.Latencies) {
+	ask := func() (all Latencies) {
 		var mu sync.Mutex
 		var asking sync.WaitGroup
 		until := time.Now().Add(askFor)
@@ -77,7 +74,7 @@ func TestGreedyClient(t *testing.T) {
 			asking.Go(func() {
 				s := c.Start(ctx, agentknock.SessionOptions{})
 				defer s.Stop()
-				pause(ctx, askEvery/others*time.Duration(i))
+				sleep(ctx, askEvery/otherClients*time.Duration(i))
 				for time.Now().Before(until) {
 					began := time.Now()
 					x := s.Begin(agentknock.NewID(began), []byte(`"may I?"`))
@@ -90,7 +87,7 @@ func TestGreedyClient(t *testing.T) {
 					mu.Lock()
 					all = append(all, took)
 					mu.Unlock()
-					pause(ctx, askEvery-time.Since(began))
+					sleep(ctx, askEvery-time.Since(began))
 				}
 			})
 		}
@@ -99,10 +96,11 @@ func TestGreedyClient(t *testing.T) {
 	}
 	quiet := ask()
 	sockets, refused, end := occupy(ctx, t, greedy)
-	defer end()
 	beside := ask()
-	fmt.Printf("strangers: exchanges of %d clients of a device: %v\n", others, quiet)
-	fmt.Printf("strangers: beside one of its clients that holds %d sockets, is refused %d, and asks on each 20 times a second: %v\n", sockets, refused, beside)
+	end()
+	confined.relay.scrape()
+	report("greedy", began, "exchanges of %d clients of a device: %v; beside one of its clients that holds %d sockets, is refused %d, and asks on each 20 times a second: %v",
+		otherClients, quiet, sockets, refused, beside)
 	if sockets > mayBeOpen || sockets < mayBeOpen/2 {
 		t.Errorf("the greedy client holds %d sockets and was refused %d, want %d at most", sockets, refused, mayBeOpen)
 	}
@@ -150,7 +148,7 @@ func occupy(ctx context.Context, t *testing.T, c *agentknock.Client) (open, refu
 				}
 			}()
 			resume := agentknock.Frame{Type: agentknock.Resume, ClientID: c.ID, RequestID: settled}
-			for conn.Send(ctx, resume) == nil && pause(ctx, resumeEach) {
+			for conn.Send(ctx, resume) == nil && sleep(ctx, resumeEach) {
 			}
 		})
 	}
