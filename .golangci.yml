@@ -3,7 +3,7 @@ version: "2"
 
 run:
   timeout: 20m
-  build-tags: [agents, aws, browser, sam, grow, long, strangers, others, pebble, libraries, mutations]
+  build-tags: [agents, aws, browser, sam, grow, long, others, pebble, libraries, mutations]
 
 linters:
   default: none

@@ -1,5 +1,5 @@
 # Real time and real processes: the race detector, faults, floods and fuzzing.
-.PHONY: race chaos chaos-short strangers strangers-short fuzz
+.PHONY: race chaos chaos-short fuzz
 
 # Tests of the commands start their own binary, also as a background process whose output nobody reads. So every
 # process reports into a file. None sleeps before it exits, which by default takes a second.
@@ -19,18 +19,11 @@ race: ## test the relay, the commands and the libraries under the race detector;
 	$(GO) test $(UNCACHED) -race -short -timeout 25m $(RACE_PACKAGES); \
 	  status=$$?; ! cat '$(RACE_REPORTS)'/report.* 2>/dev/null && exit $$status
 
-chaos: ## inject faults into the running binary, for at most five minutes
-	$(GO) test ./internal/test/chaos -run '^TestChaos$$' -count=1 -timeout 10m -v -chaos
-
-chaos-short:
-	$(GO) test ./internal/test/chaos -run '^TestChaos$$' -count=1 -timeout 10m -v -chaos -short
-
-STRANGERS ?= 10m
-strangers: ## flood a small relay with unknown clients while it carries regular traffic, for the duration STRANGERS; as root, the relay gets its own disk and cgroup
-	$(GO) test -tags strangers ./internal/test/strangers -count=1 -timeout 30m -v -strangers $(STRANGERS)
-
-strangers-short:
-	$(GO) test -tags strangers ./internal/test/strangers -count=1 -timeout 10m -v
+CHAOS ?= Faults|Floods
+chaos-short: SHORT := -short
+chaos-short: chaos
+chaos: ## inject faults into the running binary, and flood it with unknown clients, for about 16 minutes; CHAOS=Faults or Floods selects one; as root, the flooded relay gets its own disk and cgroup
+	$(GO) test ./internal/test/chaos -run '^Test($(CHAOS))$$' -count=1 -timeout 40m -v -chaos $(SHORT)
 
 FUZZTIME ?= 10s
 fuzz: ## run each fuzz test for the duration FUZZTIME
