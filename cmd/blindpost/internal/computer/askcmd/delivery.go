@@ -69,8 +69,8 @@ func SuggestQueue(err error, o daemon.Options) error {
 }
 
 // FlushOutbox calls [daemon.Client.Flush], and warns of what is left.
-func (c *Command) FlushOutbox(ctx context.Context, client daemon.Client) {
-	left, err := client.Flush(ctx)
+func (c *Command) FlushOutbox(ctx context.Context, client daemon.Client, isDaily bool) {
+	left, err := client.Flush(ctx, isDaily)
 	switch {
 	case err != nil:
 		c.Note("warning: it is not known whether the relay has taken the queued notifications: %v", err)

@@ -31,7 +31,7 @@ func TestOnlyAProcessOfThisBuildIsFlushed(t *testing.T) {
 			}
 			return []ipc.Reply{hello, {Done: true, Status: &ipc.Status{Build: c.build}}}
 		})
-		if left, err := clientOf(p, nil).Flush(t.Context()); left != c.want || (err == nil) != c.isKnown {
+		if left, err := clientOf(p, nil).Flush(t.Context(), false); left != c.want || (err == nil) != c.isKnown {
 			t.Errorf("%s: Flush = %d, %v, want %d, and known: %v", name, left, err, c.want, c.isKnown)
 		}
 	}

@@ -66,7 +66,7 @@ func Run(ctx context.Context, e cli.Env, args []string) int {
 	sdk.AddTool(tools, &sdk.Tool{Name: "notify", Annotations: harmless, Description: "Send the user a notification on their phone. This does not wait for an answer."}, s.notify)
 	err := tools.Run(ctx, &sdk.IOTransport{Reader: io.NopCloser(newPrunedInput(e.Stdin)), Writer: nopCloser{e.Stdout}})
 	if s.hasQueued.Load() {
-		s.FlushOutbox(ctx, s.Client())
+		s.FlushOutbox(ctx, s.Client(), false)
 	}
 	if err != nil && ctx.Err() == nil {
 		return s.Fail(1, err)

@@ -175,8 +175,12 @@ type StatusCall struct{ CallHeader }
 type StopCall struct{ CallHeader }
 
 // FlushCall sends what waits in the outbox, for a few seconds at most. The reply has the Outbox, unless the process
-// has refused to hurry notifications that only wait for their turn.
-type FlushCall struct{ CallHeader }
+// has refused to hurry notifications that only wait for their turn, or Daily withholds it.
+type FlushCall struct {
+	CallHeader
+	// Daily asks to hear of what is left only if no such caller of this state has heard of it within a day.
+	Daily bool `json:",omitempty"`
+}
 
 // KeepAliveCall keeps the background process from exiting for idleness.
 type KeepAliveCall struct{ CallHeader }

@@ -19,7 +19,7 @@ import (
 func newFlushLimiter() *rate.Limiter { return rate.NewLimiter(rate.Every(time.Hour), 10) }
 
 // flush serves a [ipc.FlushCall].
-func (s *server) flush(c caller) {
+func (s *server) flush(c caller, call *ipc.FlushCall) {
 	defer func() { _ = c.conn.Close() }()
 	sess, err := s.currentSession()
 	if err != nil {
@@ -34,7 +34,12 @@ func (s *server) flush(c caller) {
 		c.reply(ipc.Reply{Done: true}) // or each command of the loop would warn of what is about to leave
 		return
 	}
-	c.reply(ipc.Reply{Done: true, Outbox: s.outbox(sess)})
+	left := s.outbox(sess)
+	// A container that takes the outbox with it takes the record of the warning too, so each such container is warned.
+	if call.Daily && left.Waiting > 0 && !s.claimDailyWarning("outbox_left") {
+		left = nil
+	}
+	c.reply(ipc.Reply{Done: true, Outbox: left})
 }
 
 // sendWaiting returns when the outbox is empty, when an attempt to connect has failed, or after flushTime.

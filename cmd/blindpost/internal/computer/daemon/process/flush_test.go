@@ -24,7 +24,7 @@ func (unconnected) SetBusy(bool)                  {}
 func (s *server) flushOnce(t *testing.T) (*ipc.Outbox, time.Duration) {
 	near, far := net.Pipe()
 	began := time.Now()
-	go s.flush(caller{conn: far})
+	go s.flush(caller{conn: far}, new(ipc.FlushCall))
 	var r ipc.Reply
 	if err := json.NewDecoder(near).Decode(&r); err != nil || !r.Done {
 		t.Fatalf("flush replies %+v, %v, want a result", r, err)
