@@ -42,7 +42,8 @@ func (s *server) flush(c caller, call *ipc.FlushCall) {
 	c.reply(ipc.Reply{Done: true, Outbox: left})
 }
 
-// sendWaiting returns when the outbox is empty, when an attempt to connect has failed, or after flushTime.
+// sendWaiting returns when the relay has taken or refused all that waits, when an attempt to connect has failed, or after
+// flushTime. What waits for a refused phone may stay for days, and must not delay each caller.
 func (s *server) sendWaiting() {
 	sess, err := s.currentSession()
 	if err != nil || sess.inbox.Outbox().Waiting == 0 {
@@ -52,7 +53,7 @@ func (s *server) sendWaiting() {
 	defer cancel()
 	began := time.Now()
 	s.tasks.Go(func() { _, _ = sess.inbox.Check(ctx, flushTime) }) // a call skips the pause before the next attempt to connect
-	for sess.inbox.Outbox().Waiting > 0 && !s.link.hasFailedSince(began) {
+	for sess.inbox.Outbox().Waiting > 0 && sess.inbox.Outlook(nil).Pending && !s.link.hasFailedSince(began) {
 		sess.inbox.Hurry() // each time, because a loop may still be sending
 		if backoff.Sleep(ctx, pollOutlook) != nil {
 			return

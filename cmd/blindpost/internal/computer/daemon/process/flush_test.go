@@ -3,6 +3,7 @@ package process
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"net"
 	"testing"
 	"testing/synctest"
@@ -61,6 +62,32 @@ func TestFlushesAreLimited(t *testing.T) {
 			if _, took := s.flushOnce(t); took != want {
 				t.Errorf("an hour later, a flush takes %v, want %v", took, want)
 			}
+		}
+	})
+}
+
+// forgetful is the transport to a relay that does not know the phone.
+type forgetful struct{ unconnected }
+
+func (forgetful) Gather() func()                       { return func() {} }
+func (forgetful) Send(context.Context, *inbox.Message) {}
+func (forgetful) Submit(context.Context, *inbox.Message) func() inbox.Result {
+	return func() inbox.Result { return inbox.Result{Err: errors.New("not found"), NotFound: true} }
+}
+
+func TestAFlushDoesNotWaitForARefusedPhone(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		service := inbox.NewService(inbox.Config{}, forgetful{})
+		service.Keep(inbox.Snapshot{}, func(inbox.Snapshot) error { return nil })
+		s := &server{ctx: t.Context(), flushes: newFlushLimiter(), session: &session{inbox: service}}
+		t.Cleanup(s.tasks.Wait)
+		s.tasks.Go(func() { service.Run(t.Context()) })
+		service.Update(func(m *inbox.Machine, now time.Time) { m.Connected(now, inbox.Link{}) })
+		if isQueued, err := service.Queue(t.Context(), inbox.Notification{Body: "text"}, inbox.Options{}); !isQueued {
+			t.Fatalf("Queue = false, %v, want true", err)
+		}
+		if left, took := s.flushOnce(t); left == nil || left.Waiting != 1 || took > pollOutlook {
+			t.Errorf("flush reports %+v after %v, want 1 notification at once", left, took)
 		}
 	})
 }
