@@ -35,5 +35,6 @@
 // delays or fails its system calls; the network that can go silent is package tcpproxy. wire.go is
 // a minimal WebSocket client, peer.go one connection of a member, member.go the agents and phones,
 // traffic.go the members that keep sending through all faults, probe.go the bystanders, which measure
-// latency. The scenarios are the tests, and floodkinds_linux_test.go lists the floods.
+// latency, and library_linux_test.go those that use the client library. The scenarios are the tests, and
+// floodkinds_linux_test.go lists the floods.
 package chaos

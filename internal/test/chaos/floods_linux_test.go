@@ -59,17 +59,22 @@ func (u *run) serveConfined(t *testing.T) (*scenario, resourceLimits) {
 	return s, limits
 }
 
-// All kinds of flood run at once, each from addresses of its own. Legitimate clients (the probes) must lose no
-// message and no connection, and the relay must stay within its limits of descriptors, memory and disk.
+// All kinds of flood run at once, each from addresses of its own. Legitimate clients (the probes, and one group
+// that uses the client library) must lose no message and no connection, and the relay must stay within its limits of
+// descriptors, memory and disk.
 func testManyAddresses(t *testing.T, u *run) {
 	s, limits := u.serveConfined(t)
+	s.patience = returnBound
+	// This pace is within the default rate limits.
+	at := pace{liveEvery: 2 * time.Second, storedEvery: 6 * time.Second, away: 4 * time.Second, stay: 8 * time.Second}
+	library := s.newLibraryGroup()
 	var probes []*probe
 	for _, h := range s.newGroups(groupCount, 2) {
-		// This pace is within the default rate limits.
-		p := s.pacedProbe(h, pace{liveEvery: 2 * time.Second, storedEvery: 6 * time.Second, away: 4 * time.Second, stay: 8 * time.Second})
+		p := s.pacedProbe(h, at)
 		p.retry.Store(true) // a busy machine may be too late for a handshake
 		probes = append(probes, p)
 	}
+	stopLibrary := library.start(at)
 	endWatch := watch(t, s.relay)
 
 	began := time.Now()
@@ -87,6 +92,7 @@ func testManyAddresses(t *testing.T, u *run) {
 		t.Error(err)
 	}
 	profiling.Wait()
+	stopLibrary()
 	live, login := s.endProbes(probes)
 	sum := s.wantAllArrived()
 	used := endWatch()

@@ -10,7 +10,7 @@ import (
 
 // Ledger accounts for every message between any two members:
 //
-//   - What was accepted to be stored arrives.
+//   - What was accepted to be stored arrives, and so does what is expected.
 //   - From one sender to one recipient nothing overtakes: the first arrival of a
 //     number below one that has been seen is a fault, because a real recipient
 //     could not accept it any more. Within one connection numbers only grow.
@@ -84,17 +84,26 @@ func (b *Ledger) Write(from, to uint32, live bool) Message {
 
 // accept says that the relay has taken charge of stored messages.
 func (b *Ledger) accept(messages ...Message) {
+	for _, l := range messages {
+		if l.Live {
+			b.ReportFault("%v cannot be accepted", l)
+			continue
+		}
+		b.Expect(l)
+	}
+}
+
+// Expect says that a message counts as accepted, and so must arrive, even if it is live.
+func (b *Ledger) Expect(l Message) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	for _, l := range messages {
-		m := b.mark(l)
-		switch {
-		case m == nil || l.Live || *m&markLive != 0:
-			b.fault("%v cannot be accepted", l)
-		case *m&markAccepted == 0:
-			*m |= markAccepted
-			b.sum.Accepted++
-		}
+	m := b.mark(l)
+	switch {
+	case m == nil || l.Live != (*m&markLive != 0):
+		b.fault("%v cannot be accepted", l)
+	case *m&markAccepted == 0:
+		*m |= markAccepted
+		b.sum.Accepted++
 	}
 }
 
@@ -189,7 +198,7 @@ func (b *Ledger) missing() (n int, some []Message) {
 			}
 			n++
 			if len(some) < maxFaults {
-				some = append(some, Message{From: r.from, To: r.to, N: uint32(i)})
+				some = append(some, Message{From: r.from, To: r.to, N: uint32(i), Live: m&markLive != 0})
 			}
 		}
 	}

@@ -66,6 +66,7 @@ func TestLedger(t *testing.T) {
 		{"number 0 does not exist", func(b *Ledger) { b.Arrive(1, stored(0)) }, "was never sent"},
 		{"the class has changed", func(b *Ledger) { b.Arrive(1, live(1)) }, "was never sent"},
 		{"a live one cannot be accepted", func(b *Ledger) { b.accept(live(3)) }, "cannot be accepted"},
+		{"an expected live one is lost", func(b *Ledger) { b.Expect(live(3)) }, "live message 3 from 1 to 2 was accepted and is lost"},
 		{"a revoked recipient misses nothing", func(b *Ledger) {
 			b.accept(stored(1), stored(2))
 			b.Arrive(1, stored(1))

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/gobwas/ws"
 	"golang.org/x/sync/errgroup"
@@ -28,6 +29,8 @@ type scenario struct {
 	members memberFactory
 	dialAs  func(*member) dialOptions // if set, chooses each member's source address
 	window  uint32                    // seconds that a pairing window is open; 60 if not set
+	// patience bounds the waits for messages and other outcomes; stepTimeout if not set.
+	patience time.Duration
 
 	// unconfirmed counts the stored messages that have arrived on open connections, and whose
 	// confirmation the relay has not handled yet.
@@ -187,13 +190,13 @@ func (p *peer) authorize(phones ...*member) error {
 // eventually waits for something that nobody is told about.
 func (s *scenario) eventually(what string, happened func() bool) {
 	s.t.Helper()
-	suite.Eventually(s.t, stepTimeout, what, happened)
+	suite.Eventually(s.t, cmp.Or(s.patience, stepTimeout), what, happened)
 }
 
 // wantAllArrived waits until nothing is missing, then says what is wrong.
 func (s *scenario) wantAllArrived() Totals {
 	s.t.Helper()
-	return s.ledger.WantAllArrived(s.t, stepTimeout)
+	return s.ledger.WantAllArrived(s.t, cmp.Or(s.patience, stepTimeout))
 }
 
 // wantAudit fails the test for everything that is wrong in the ledger.
