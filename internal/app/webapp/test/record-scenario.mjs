@@ -2,9 +2,12 @@
 // of the real clock, so worker.mjs runs other stories meanwhile.
 
 import assert from "node:assert/strict";
+import { once } from "node:events";
 import { mkdtempSync } from "node:fs";
+import { get } from "node:https";
+import { text } from "node:stream/consumers";
 import { setTimeout as pause } from "node:timers/promises";
-import { computer, HOST_NAME, startRelay, startRelayOf, work } from "./app-rig.mjs";
+import { computer, HOST_NAME, startRelay, startRelayOf, tls, work } from "./app-rig.mjs";
 import { network } from "./network.mjs";
 import { doorPhoto } from "./picture-scenarios.mjs";
 import { root, until } from "./rig.mjs";
@@ -13,6 +16,15 @@ import { notify } from "./worker-rig.mjs";
 
 /** In milliseconds: the shortest delay of an alarm, and how late it may fire. */
 const ALARM_TIME = 300e3;
+
+/** Returns the folder of the app's release that a relay serves. */
+async function servedRelease(relay) {
+  const [page] = await once(get(relay.app, { ca: tls.cert }), "response");
+  return (await text(page)).match(/release-\w+/)[0];
+}
+
+/** Runs in the page. It returns the current view if the page is of that release. */
+const viewOf = (release) => document.querySelector("meta[name=boot]")?.content.includes(release) && document.body.dataset.view;
 
 /** Fills the record with the released relay, app and commands. It returns the rest of the story. */
 export async function fillOldRecord(release, t, { phone, service }) {
@@ -58,10 +70,12 @@ export async function fillOldRecord(release, t, { phone, service }) {
     assert.deepEqual([before.passkey, before.log[3].title, before.log[3].unread], [credential.credentialId, "Silent: nas", true]);
 
     await old.kill();
-    upstream.host = (await startRelay(t, ...flags)).host;
+    const relay = await startRelay(t, ...flags);
+    upstream.host = relay.host;
+    const newRelease = await servedRelease(relay);
     tab = await phone.open(app, holdConnections);
     // The old worker starts the old page, which gives way to the relay's.
-    const newView = () => tab.page.evaluate(() => Boolean(document.getElementById("urgent")) && document.body.dataset.view).catch(() => "");
+    const newView = () => tab.page.evaluate(viewOf, newRelease).catch(() => "");
     // A script that is sent during the reload may get no answer.
     await until(() => Promise.race([newView(), pause(5000, "")]), (view) => view === "home");
     const [after] = await tab.page.evaluate(readRecords);
