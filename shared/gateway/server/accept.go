@@ -195,7 +195,9 @@ func (s *Server) upgrade(w http.ResponseWriter, r *http.Request, from origin) {
 	s.o.Observer.Opened()
 	if res.Pipe && r.Header.Get(pipereceipt.Header) == pipereceipt.Version {
 		c.accept(res, switchingProtocols(key, pipereceipt.Header+": "+pipereceipt.Version+"\r\n"))
-		c.side.receipts = true
+		if c.side != nil { // one that was cut during Connect has no side
+			c.side.receipts = true
+		}
 	} else {
 		c.accept(res, switchingProtocols(key))
 	}
