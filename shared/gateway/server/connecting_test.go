@@ -1,9 +1,11 @@
 package server
 
 import (
+	"bufio"
 	"context"
 	"errors"
 	"fmt"
+	"net/http"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -68,6 +70,12 @@ func TestEvictionDuringConnect(t *testing.T) {
 			return p
 		}
 		oldest, evicted, newcomer := dial("203.0.113.1"), dial("203.0.113.1"), dial("203.0.113.2")
+		// The evicted connection makes room only once, and its address keeps its last one.
+		refusal, err := http.ReadResponse(bufio.NewReader(dial("203.0.113.3")), nil)
+		if err != nil || refusal.StatusCode != http.StatusServiceUnavailable {
+			t.Fatalf("a second newcomer got %v, %v, want 503", refusal, err)
+		}
+		_ = refusal.Body.Close()
 		oldest.readUpgrade()
 		newcomer.readUpgrade()
 		if evicted.tryUpgrade() == nil {
@@ -77,4 +85,16 @@ func TestEvictionDuringConnect(t *testing.T) {
 			t.Errorf("Disconnect has code %d, want 1013", e.Code)
 		}
 	})
+}
+
+// The other side would forward its data to a transport that is not there yet.
+func TestPipeBeforeTheTransport(t *testing.T) {
+	s := newServer(t, gatewaytest.NewRecorder())
+	c := newConn(s, "c")
+	s.conns.add(c)
+	c.accept(gateway.ConnectResult{Pipe: true}, nil)
+	defer c.cut()
+	if err := s.Pipe(t.Context(), "c", gateway.Side{Group: "g", ID: "p"}); !errors.Is(err, gateway.ErrGone) {
+		t.Errorf("Pipe = %v, want ErrGone", err)
+	}
 }

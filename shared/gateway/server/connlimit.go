@@ -274,11 +274,14 @@ func (p *socketSlot) downgrade() {
 	if p == nil {
 		return
 	}
-	c := p.connLimiter
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if !p.gone {
-		c.subscribers[p.at].webSockets--
+	p.connLimiter.mu.Lock()
+	defer p.connLimiter.mu.Unlock()
+	p.downgradeLocked()
+}
+
+func (p *socketSlot) downgradeLocked() {
+	if !p.gone && p.webSocket != nil {
+		p.connLimiter.subscribers[p.at].webSockets--
 	}
 	p.webSocket = nil
 }

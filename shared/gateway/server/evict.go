@@ -35,7 +35,7 @@ func (s *Server) Reserve(ip netip.Addr) {
 
 // evictWebSocket cuts a WebSocket to make room for one of ip, and reports whether it did.
 func (c *connLimiter) evictWebSocket(ip netip.Addr) bool {
-	webSocket := c.evictionCandidate(gateway.Subscriber(ip))
+	webSocket := c.takeVictim(gateway.Subscriber(ip))
 	if webSocket == nil {
 		return false
 	}
@@ -44,10 +44,13 @@ func (c *connLimiter) evictWebSocket(ip netip.Addr) bool {
 	return true
 }
 
-// evictionCandidate returns the newest WebSocket of the address that has the most, not counting
+// takeVictim returns the newest WebSocket of the address that has the most, not counting
 // reserved slots. It returns nil unless that address has at least two more than the newcomer's, so
 // that two addresses do not keep evicting each other.
-func (c *connLimiter) evictionCandidate(newcomer netip.Prefix) *conn {
+//
+// The victim counts as a plain socket from now on. One that is still in Connect keeps its slot for a
+// while, and would otherwise make room for every newcomer of that time.
+func (c *connLimiter) takeVictim(newcomer netip.Prefix) *conn {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	threshold := 2 - c.reserves[newcomer]
@@ -67,5 +70,7 @@ func (c *connLimiter) evictionCandidate(newcomer netip.Prefix) *conn {
 			newest = p
 		}
 	}
-	return newest.webSocket
+	victim := newest.webSocket
+	newest.downgradeLocked()
+	return victim
 }

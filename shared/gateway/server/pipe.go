@@ -119,7 +119,7 @@ func (s *Server) Pipes(gateway.Conn) bool { return true }
 func (s *Server) Pipe(_ context.Context, id gateway.Conn, side gateway.Side) error {
 	c := s.conns.get(id)
 	switch {
-	case c == nil || c.state() != stateOpen:
+	case c == nil || c.state() != stateOpen || !c.started():
 		return gateway.ErrGone
 	case c.side == nil:
 		return gateway.ErrNoPipes
