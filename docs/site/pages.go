@@ -12,10 +12,11 @@ import (
 	"regexp"
 	"strings"
 
-	"github.com/yuin/goldmark"
-	"github.com/yuin/goldmark/ast"
-	"github.com/yuin/goldmark/extension"
-	"github.com/yuin/goldmark/text"
+	"github.com/yuin/goldmark/v2/ast"
+	"github.com/yuin/goldmark/v2/extension"
+	"github.com/yuin/goldmark/v2/parser"
+	"github.com/yuin/goldmark/v2/renderer/html"
+	"github.com/yuin/goldmark/v2/text"
 )
 
 const home = "README.md"
@@ -24,7 +25,8 @@ var (
 	//go:embed layout.html
 	layoutText string
 	layout     = template.Must(template.New("").Parse(layoutText))
-	markdown   = goldmark.New(goldmark.WithExtensions(extension.Table))
+	markdown   = parser.New(parser.WithExtensions(extension.TableParser))
+	renderer   = html.New(html.WithExtensions(extension.TableHTMLRenderer))
 	notInID    = regexp.MustCompile(`[^\pL\pN _-]`)
 	// scrollable lets a keyboard reach what may be wider than the screen.
 	scrollable = strings.NewReplacer("<pre>", `<pre tabindex="0">`, "<table>", `<table tabindex="0">`)
@@ -76,27 +78,30 @@ func (s site) add(name string) error {
 		Title, Root string
 		Body        template.HTML
 	}{Root: strings.Repeat("../", strings.Count(name, "/"))}
-	doc := markdown.Parser().Parse(text.NewReader(source))
+	doc := markdown.Parse(source)
 	err = ast.Walk(doc, func(n ast.Node, entering bool) (_ ast.WalkStatus, err error) {
 		if !entering {
 			return ast.WalkContinue, nil
 		}
 		switch n := n.(type) {
 		case *ast.Heading:
-			words := string(n.Lines().Value(source))
-			n.SetAttributeString("id", s.anchor(name, words))
+			var words string
+			for _, line := range n.Source() {
+				words += line.Str(source)
+			}
+			n.SetAttribute("id", text.NewMultiLineValue(s.anchor(name, words), text.IdentityDecoder))
 			if page.Title == "" {
 				page.Title = words
 			}
 		case *ast.Link:
-			n.Destination, err = s.follow(name, page.Root, n.Destination)
+			n.Destination, err = s.follow(name, page.Root, n.Destination.Value(source))
 		case *ast.Image:
-			n.Destination, err = s.follow(name, page.Root, n.Destination)
+			n.Destination, err = s.follow(name, page.Root, n.Destination.Value(source))
 		}
 		return ast.WalkContinue, err
 	})
 	var body, whole bytes.Buffer
-	if err := errors.Join(err, markdown.Renderer().Render(&body, source, doc)); err != nil {
+	if err := errors.Join(err, renderer.Render(&body, source, doc)); err != nil {
 		return fmt.Errorf("%s: %w", name, err)
 	}
 	page.Body = template.HTML(scrollable.Replace(body.String()))
@@ -122,21 +127,21 @@ func (s site) source(name string) ([]byte, error) {
 }
 
 // anchor gives a heading the id that GitHub gives it, so that links work in both places.
-func (s site) anchor(page, heading string) []byte {
+func (s site) anchor(page, heading string) string {
 	first := strings.ReplaceAll(notInID.ReplaceAllString(strings.ToLower(heading), ""), " ", "-")
 	id := first
 	for n := 1; s.anchors[page+"#"+id]; n++ {
 		id = fmt.Sprintf("%s-%d", first, n)
 	}
 	s.anchors[page+"#"+id] = true
-	return []byte(id)
+	return id
 }
 
 // follow adds the target of a link to the site, and returns the link for the site.
-func (s site) follow(page, root string, link []byte) ([]byte, error) {
-	u, err := url.Parse(string(link))
+func (s site) follow(page, root, link string) (text.SingleLineValue, error) {
+	u, err := url.Parse(link)
 	if err != nil || u.IsAbs() {
-		return link, err
+		return text.NewSingleLineValue(link, text.IdentityDecoder), err
 	}
 	target := page
 	if u.Path != "" {
@@ -146,5 +151,5 @@ func (s site) follow(page, root string, link []byte) ([]byte, error) {
 	if u.Fragment != "" {
 		s.wanted[target+"#"+u.Fragment] = page
 	}
-	return []byte(u.String()), s.add(target)
+	return text.NewSingleLineValue(u.String(), text.IdentityDecoder), s.add(target)
 }

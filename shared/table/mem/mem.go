@@ -9,11 +9,12 @@ package mem
 import (
 	"context"
 	"errors"
+	"slices"
 	"strings"
 	"sync"
 	"time"
 
-	"github.com/tidwall/btree"
+	"github.com/tidwall/btree/v2"
 
 	"blindpost/internal/util/version"
 	"blindpost/shared/table"
@@ -113,17 +114,17 @@ func (t *Table) Query(ctx context.Context, q table.Query) (table.Page, error) {
 	size := 0
 
 	t.mu.RLock()
-	t.order.Ascend(partition+max(q.Prefix, q.After), func(key string) bool {
+	for key := range t.order.Ascend(partition + max(q.Prefix, q.After)) {
 		sort, ok := strings.CutPrefix(key, partition)
 		if !ok || !strings.HasPrefix(sort, q.Prefix) || (q.Before != "" && sort >= q.Before) {
-			return false
+			break
 		}
 		if q.After != "" && sort == q.After {
-			return true
+			continue
 		}
 		if size >= pageSize || (q.Limit > 0 && len(found) == q.Limit) {
 			page.More = true
-			return false
+			break
 		}
 		enc := t.items[key]
 		size += len(enc)
@@ -131,8 +132,7 @@ func (t *Table) Query(ctx context.Context, q table.Query) (table.Page, error) {
 		if !table.Expired(enc, now) {
 			found = append(found, entry{sort, enc})
 		}
-		return true
-	})
+	}
 	t.mu.RUnlock()
 
 	if !page.More {
@@ -254,7 +254,7 @@ func (t *Table) remove(key string) {
 // Scan visits all items, in the order of their keys.
 func (t *Table) Scan(ctx context.Context, visit func(table.Item) error) error {
 	t.mu.RLock()
-	keys := t.order.Keys()
+	keys := slices.Collect(t.order.All())
 	t.mu.RUnlock()
 	for _, key := range keys {
 		partition, sort, _ := strings.Cut(key, separator)

@@ -37,17 +37,16 @@ func (t *Table) sweepSome(now time.Time, writes int) {
 // the next item, "" after the last one, and how many items it removed.
 func (t *Table) removeExpired(from string, now time.Time, n int) (next string, removed int) {
 	var dead []string
-	t.order.Ascend(from, func(key string) bool {
+	for key := range t.order.Ascend(from) {
 		if n == 0 {
 			next = key
-			return false
+			break
 		}
 		n--
 		if table.Expired(t.items[key], now) {
 			dead = append(dead, key)
 		}
-		return true
-	})
+	}
 	for _, key := range dead {
 		t.remove(key)
 	}
