@@ -107,8 +107,7 @@ func Unanswered(ctx context.Context, provider string, err error) error {
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}
-	var u *url.Error
-	if errors.As(err, &u) {
+	if u, ok := errors.AsType[*url.Error](err); ok {
 		err = u.Err
 	}
 	f := &Failure{Cause: Unavailable, Provider: provider, Reason: "the connection broke"}

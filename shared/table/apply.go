@@ -177,8 +177,7 @@ func wholeSeconds(t time.Time) int64 {
 // AtOp records in a ConditionError the index of the transaction's operation that failed. It returns err, and
 // leaves other errors unchanged.
 func AtOp(err error, op int) error {
-	var condition *ConditionError
-	if errors.As(err, &condition) {
+	if condition, ok := errors.AsType[*ConditionError](err); ok {
 		condition.Op = op
 	}
 	return err

@@ -3,6 +3,7 @@ package table
 import (
 	"encoding/binary"
 	"fmt"
+	"slices"
 	"time"
 	"unicode"
 	"unicode/utf8"
@@ -136,10 +137,8 @@ func validateUpdate(op Op) error {
 		if set || added {
 			return invalid("attribute changed twice")
 		}
-		for _, earlier := range op.Remove[:i] {
-			if earlier == name {
-				return invalid("attribute changed twice")
-			}
+		if slices.Contains(op.Remove[:i], name) {
+			return invalid("attribute changed twice")
 		}
 	}
 	return nil

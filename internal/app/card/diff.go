@@ -70,8 +70,8 @@ func splitLines(text string) []string {
 		return strings.Split(text, "\n")
 	}
 	lines := strings.SplitN(text, "\n", strings.Count(text[:MaxSize], "\n")+2)
-	if strings.HasSuffix(lines[len(lines)-1], "\n") {
-		lines[len(lines)-1] = strings.TrimSuffix(lines[len(lines)-1], "\n")
+	if before, ok := strings.CutSuffix(lines[len(lines)-1], "\n"); ok {
+		lines[len(lines)-1] = before
 		lines = append(lines, "")
 	}
 	return lines

@@ -260,7 +260,7 @@ func TestChecksAreAnsweredAtOnceUntilTheyWouldMeetTheLimit(t *testing.T) {
 	w, _, _ := scenario(t)
 	began := w.now
 	quick := 0
-	for done := 0; done < 40; done++ {
+	for range 40 {
 		var c *inbox.Call
 		w.computer(func() { c = w.m.Check(w.now, time.Time{}, 0) })
 		w.run(100 * time.Millisecond)

@@ -40,8 +40,6 @@ type account struct {
 	topic            map[string]string
 }
 
-func ptr[T any](v T) *T { return &v }
-
 const topicARN = "arn:aws:sns:eu-central-1:123456789012:topic"
 
 func healthy() *account {
@@ -49,7 +47,7 @@ func healthy() *account {
 		status:    cfn.StackStatusCreateComplete,
 		outputs:   map[string]string{"BinaryUrl": "wss://frames.example.org"},
 		resources: map[string][2]string{"Protect": {"Custom::AWS", "x"}, "AlarmTopic0A1B2C3D": {"AWS::SNS::Topic", topicARN}},
-		table:     ddb.TableDescription{TableStatus: ddb.TableStatusActive, DeletionProtectionEnabled: ptr(true)}, ttl: ddb.TimeToLiveStatusEnabled,
+		table:     ddb.TableDescription{TableStatus: ddb.TableStatusActive, DeletionProtectionEnabled: new(true)}, ttl: ddb.TimeToLiveStatusEnabled,
 		queues: map[string]map[string]string{}, functions: map[string]*lambda.GetFunctionConfigurationOutput{}, sources: map[string][]lmb.EventSourceMappingConfiguration{},
 		limit: 1000, alarms: map[string]cw.MetricAlarm{},
 		topic: map[string]string{"SubscriptionsConfirmed": "1", "Policy": `{"Statement":[{"Effect":"Deny","Principal":"*","Action":"sns:Publish"},{"Effect":"Allow","Principal":{"Service":"cloudwatch.amazonaws.com"},"Action":"sns:Publish"}]}`},
@@ -60,12 +58,12 @@ func healthy() *account {
 	a.outputs["Url"] = "wss://relay.example.org"
 	for _, f := range functions {
 		a.resources[f+"0A1B2C3D"] = [2]string{"AWS::Lambda::Function", "Blindpost-" + f}
-		a.functions["Blindpost-"+f] = &lambda.GetFunctionConfigurationOutput{State: lmb.StateActive, LastUpdateStatus: lmb.LastUpdateStatusSuccessful, Timeout: ptr(int32(60))}
+		a.functions["Blindpost-"+f] = &lambda.GetFunctionConfigurationOutput{State: lmb.StateActive, LastUpdateStatus: lmb.LastUpdateStatusSuccessful, Timeout: new(int32(60))}
 	}
 	for q, f := range queueConsumers {
 		a.resources[q+"0A1B2C3D"] = [2]string{"AWS::SQS::Queue", "https://sqs/" + q}
 		a.queues["https://sqs/"+q] = map[string]string{"VisibilityTimeout": "360", "ApproximateNumberOfMessages": "2", "QueueArn": "arn"}
-		a.sources["Blindpost-"+f] = []lmb.EventSourceMappingConfiguration{{State: ptr("Enabled"), ScalingConfig: &lmb.ScalingConfig{MaximumConcurrency: ptr(int32(4))}}}
+		a.sources["Blindpost-"+f] = []lmb.EventSourceMappingConfiguration{{State: new("Enabled"), ScalingConfig: &lmb.ScalingConfig{MaximumConcurrency: new(int32(4))}}}
 	}
 	for _, q := range []string{"IngressDeadLettersUrl", "JobsDeadLettersUrl"} {
 		a.outputs[q] = "https://" + q
@@ -73,7 +71,7 @@ func healthy() *account {
 	}
 	for _, n := range []string{"JobsOld", "IngressOld"} {
 		a.resources[n+"0A1B2C3D"] = [2]string{"AWS::CloudWatch::Alarm", "Blindpost-" + n}
-		a.alarms["Blindpost-"+n] = cw.MetricAlarm{AlarmName: ptr("Blindpost-" + n), StateValue: cw.StateValueOk, ActionsEnabled: ptr(true), AlarmActions: []string{topicARN}}
+		a.alarms["Blindpost-"+n] = cw.MetricAlarm{AlarmName: new("Blindpost-" + n), StateValue: cw.StateValueOk, ActionsEnabled: new(true), AlarmActions: []string{topicARN}}
 	}
 	return a
 }
@@ -103,7 +101,7 @@ func (a *account) ListStackResources(_ context.Context, in *cloudformation.ListS
 	}
 	out := &cloudformation.ListStackResourcesOutput{}
 	if in.NextToken == nil {
-		out.NextToken = ptr("more")
+		out.NextToken = new("more")
 	}
 	for name, r := range a.resources {
 		if strings.HasPrefix(name, "Ingress") == (in.NextToken == nil) {
@@ -208,7 +206,7 @@ func TestWhatIsWrong(t *testing.T) {
 			a.functions["Blindpost-Sweeper"].LastUpdateStatus = lmb.LastUpdateStatusFailed
 		}},
 		{"a function that is gone", "functions", "ResourceNotFoundException", func(a *account) { delete(a.functions, "Blindpost-Disconnect") }},
-		{"a source that is off", "queues", "nobody reads Jobs", func(a *account) { a.sources["Blindpost-Sweeper"][0].State = ptr("Disabled") }},
+		{"a source that is off", "queues", "nobody reads Jobs", func(a *account) { a.sources["Blindpost-Sweeper"][0].State = new("Disabled") }},
 		{"a source that is gone", "queues", "is missing", func(a *account) { delete(a.sources, "Blindpost-Message") }},
 		{"a queue that hides too briefly", "queues", "Ingress hides a message for 60 s", func(a *account) { a.queues["https://sqs/Ingress"]["VisibilityTimeout"] = "60" }},
 		{"too many jobs among the frames", "queues", "13000 jobs and frames", func(a *account) {
@@ -225,7 +223,7 @@ func TestWhatIsWrong(t *testing.T) {
 		}},
 		{"an alarm that is silenced", "alarms", "notifications are disabled: Blindpost-IngressOld", func(a *account) {
 			m := a.alarms["Blindpost-IngressOld"]
-			m.ActionsEnabled = ptr(false)
+			m.ActionsEnabled = new(false)
 			a.alarms["Blindpost-IngressOld"] = m
 		}},
 		{"a topic with nothing but a Deny", "alarm topic", "may not publish", func(a *account) {
@@ -253,7 +251,7 @@ func TestWhatIsWrong(t *testing.T) {
 }
 
 func TestUnconfirmedSubscription(t *testing.T) {
-	ago := func(hours time.Duration) *time.Time { return ptr(time.Now().Add(-hours * time.Hour)) }
+	ago := func(hours time.Duration) *time.Time { return new(time.Now().Add(-hours * time.Hour)) }
 	for name, c := range map[string]struct {
 		created, updated *time.Time
 		policy           string
@@ -325,8 +323,8 @@ func TestNewAlarmWaitsForItsData(t *testing.T) {
 		a := healthy()
 		m := a.alarms["Blindpost-JobsOld"]
 		m.StateValue = cw.StateValueAlarm
-		m.TreatMissingData = ptr("breaching")
-		m.AlarmConfigurationUpdatedTimestamp = ptr(time.Now().Add(-c.age))
+		m.TreatMissingData = new("breaching")
+		m.AlarmConfigurationUpdatedTimestamp = new(time.Now().Add(-c.age))
 		m.StateReasonData = &c.reason
 		a.alarms["Blindpost-JobsOld"] = m
 		if _, found, _ := a.examine(t); found["alarms"].Status != c.want {
@@ -344,7 +342,7 @@ func TestPastFailures(t *testing.T) {
 		past  bool
 	}{{"IngressDead", true}, {"JobsDead", true}, {"FramesGivenUp", true}, {"ConnectErrors", false}} {
 		alarm := a.alarms["Blindpost-JobsOld"]
-		alarm.AlarmName = ptr("Blindpost-" + c.alarm)
+		alarm.AlarmName = new("Blindpost-" + c.alarm)
 		alarm.StateValue = cw.StateValueAlarm
 		a.alarms[*alarm.AlarmName] = alarm
 		a.resources[c.alarm] = [2]string{"AWS::CloudWatch::Alarm", *alarm.AlarmName}
@@ -361,8 +359,8 @@ func TestPastFailures(t *testing.T) {
 func TestAdviceRepairsDrift(t *testing.T) {
 	for want, plant := range map[string]func(*account){
 		"update-event-source-mapping --enabled --uuid 1234": func(a *account) {
-			a.sources["Blindpost-Message"][0].State = ptr("Disabled")
-			a.sources["Blindpost-Message"][0].UUID = ptr("1234")
+			a.sources["Blindpost-Message"][0].State = new("Disabled")
+			a.sources["Blindpost-Message"][0].UUID = new("1234")
 		},
 		"Add the queue as a trigger": func(a *account) { delete(a.sources, "Blindpost-Message") },
 		"--queue-url https://sqs/Ingress --attributes VisibilityTimeout=": func(a *account) {

@@ -219,8 +219,7 @@ func (s *scenario) checkDisconnect(m *member, err error, failing func() bool) {
 		ownFault = upgrade >= 500
 	case errors.Is(err, errSilent):
 	default:
-		var refused *authError
-		if !errors.As(err, &refused) {
+		if _, ok := errors.AsType[*authError](err); !ok {
 			return // the transport broke
 		}
 	}

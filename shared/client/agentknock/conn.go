@@ -40,8 +40,7 @@ var ErrGateway = errors.New("the gateway in front of the relay has refused a fra
 
 // CodeOf is the close code that ended a connection, -1 if there was none.
 func CodeOf(err error) int {
-	var e websocket.CloseError
-	if errors.As(err, &e) {
+	if e, ok := errors.AsType[websocket.CloseError](err); ok {
 		return int(e.Code)
 	}
 	return -1

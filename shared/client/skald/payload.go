@@ -98,7 +98,7 @@ func NewPayload(rand io.Reader, now time.Time, kind Kind, body any) (Payload, er
 // encodeJSON is json.Marshal without the escapes for HTML.
 func encodeJSON(v any) ([]byte, error) {
 	var b bytes.Buffer
-	// A body that is passed on must not grow, and since Go 1.27 the encoder would escape each U+2028 and U+2029 in it.
+	// A body that is passed on must not grow, and the encoder would escape each U+2028 and U+2029 in it.
 	if raw, ok := v.(json.RawMessage); ok && raw != nil {
 		err := json.Compact(&b, raw)
 		return b.Bytes(), err

@@ -3,6 +3,7 @@ package aelos
 import (
 	"encoding/json"
 	"fmt"
+	"slices"
 	"strings"
 )
 
@@ -47,12 +48,7 @@ func (c Controller) String() string { return fmt.Sprintf("%s=%v", c.claim, c.val
 func (c Controller) match(claims map[string]any) bool {
 	switch v := claims[c.claim].(type) {
 	case []any:
-		for _, one := range v {
-			if c.is(one) {
-				return true
-			}
-		}
-		return false
+		return slices.ContainsFunc(v, c.is)
 	default:
 		return c.is(v)
 	}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"strings"
 	"testing"
 	"time"
@@ -236,9 +237,7 @@ func TestCommands(t *testing.T) {
 					boat = w.boat(tt.boat)
 				}
 				claims := viewerClaims("org", "boat")
-				for k, v := range tt.claims {
-					claims[k] = v
-				}
+				maps.Copy(claims, tt.claims)
 				v := w.dial().hello("viewer", 2, claims)
 				a := w.tagOf(v)
 				v.got()

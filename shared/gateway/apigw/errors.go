@@ -43,13 +43,11 @@ func (apiTarget) classify(_ context.Context, err error) (again bool, _ error) {
 		}
 	}
 	var code string
-	var api smithy.APIError
-	if errors.As(err, &api) {
+	if api, ok := errors.AsType[smithy.APIError](err); ok {
 		code = api.ErrorCode()
 	}
-	var response *awsclient.ResponseError
 	status := 0
-	if errors.As(err, &response) {
+	if response, ok := errors.AsType[*awsclient.ResponseError](err); ok {
 		status = response.HTTPStatusCode()
 	}
 	switch {

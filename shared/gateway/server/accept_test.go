@@ -314,7 +314,7 @@ func TestMaxConns(t *testing.T) {
 
 // TestSlowLoris checks that a client cannot hold a connection open with an incomplete request.
 func TestSlowLoris(t *testing.T) {
-	// Since Go 1.27, net/http sleeps for its fixed rstAvoidanceDelay before it closes a connection whose body has timed out.
+	// net/http sleeps for its fixed rstAvoidanceDelay before it closes a connection whose body has timed out.
 	const longest = 31*time.Second + 500*time.Millisecond
 	serverTLS, _ := testCert()
 	for _, c := range []struct {

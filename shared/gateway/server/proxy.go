@@ -4,6 +4,7 @@ import (
 	"context"
 	"net/http"
 	"net/netip"
+	"slices"
 	"strings"
 	"time"
 
@@ -84,8 +85,8 @@ func (s *Server) forwardedFor(values []string) (netip.Addr, bool) {
 	}
 	list := strings.Split(strings.Join(values, ","), ",")
 	var client netip.Addr
-	for i := len(list) - 1; i >= 0; i-- {
-		a := gateway.ParseAddr(list[i])
+	for _, hop := range slices.Backward(list) {
+		a := gateway.ParseAddr(hop)
 		if !a.IsValid() {
 			return netip.Addr{}, false
 		}

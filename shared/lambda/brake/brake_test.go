@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"maps"
 	"math/rand/v2"
 	"strings"
 	"testing"
@@ -113,16 +114,12 @@ func (a *account) newProcess(on bool, allowance float64) *brake.Brake {
 
 // resetStages does what CloudFormation does when it updates them.
 func (a *account) resetStages() {
-	for stage, throttle := range usual {
-		a.set[stage] = throttle
-	}
+	maps.Copy(a.set, usual)
 	a.calls = usualCalls
 }
 
 func (a *account) applyThrottles() {
-	for stage, throttle := range a.set {
-		a.inForce[stage] = throttle
-	}
+	maps.Copy(a.inForce, a.set)
 	if a.zeroIsNone && a.set["relay/prod"].rate == 0 {
 		a.inForce["relay/prod"] = throttle{rate: a.calls.rate / 2} // connects and frames share the bucket
 	}

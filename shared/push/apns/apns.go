@@ -253,8 +253,7 @@ func (s *Sender) post(ctx context.Context, env Environment, n push.Notification)
 // transportFailure returns the error for a request that got no response, and pauses env.
 func (s *Sender) transportFailure(ctx context.Context, env Environment, err error) error {
 	err = push.Unanswered(ctx, provider, err)
-	var f *push.Failure
-	if errors.As(err, &f) {
+	if f, ok := errors.AsType[*push.Failure](err); ok {
 		return s.pauses[env].Begin(s.now(), f)
 	}
 	return err

@@ -178,8 +178,7 @@ func (s *Sender) send(ctx context.Context, body []byte) error {
 
 // startPause pauses the sender after a failure that affects all pushes.
 func (s *Sender) startPause(err error) error {
-	var f *push.Failure
-	if errors.As(err, &f) {
+	if f, ok := errors.AsType[*push.Failure](err); ok {
 		return s.pause.Begin(s.now(), f)
 	}
 	return err

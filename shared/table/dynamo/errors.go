@@ -87,8 +87,7 @@ var uncertainCodes = map[string]bool{
 }
 
 func classify(err error) class {
-	var api smithy.APIError
-	if errors.As(err, &api) {
+	if api, ok := errors.AsType[smithy.APIError](err); ok {
 		code := api.ErrorCode()
 		switch {
 		case transientCodes[code]:
@@ -98,8 +97,7 @@ func classify(err error) class {
 		}
 		return permanentError
 	}
-	var serialization *smithy.SerializationError
-	if errors.As(err, &serialization) {
+	if _, ok := errors.AsType[*smithy.SerializationError](err); ok {
 		return permanentError
 	}
 	if notSent(err) {

@@ -73,8 +73,7 @@ func (t *Table) transact(ctx context.Context, ops []table.Op) error {
 			return nil
 		}
 
-		var canceled *types.TransactionCanceledException
-		if errors.As(err, &canceled) {
+		if canceled, ok := errors.AsType[*types.TransactionCanceledException](err); ok {
 			v, err := classifyCancellation(ops, replace, canceled.CancellationReasons, now)
 			if err != nil {
 				return err

@@ -42,8 +42,7 @@ func (t *Table) write(ctx context.Context, op table.Op) (table.Item, error) {
 			return oldItem(stored, now)
 		}
 
-		var failed *types.ConditionalCheckFailedException
-		if errors.As(err, &failed) {
+		if failed, ok := errors.AsType[*types.ConditionalCheckFailedException](err); ok {
 			v, err := classifyFailure(op, replace, failed.Item, now)
 			if err != nil {
 				return table.Item{}, err

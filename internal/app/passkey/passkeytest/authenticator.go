@@ -10,6 +10,7 @@ import (
 	"crypto/x509"
 	"encoding/base64"
 	"encoding/json"
+	"maps"
 	"slices"
 
 	"blindpost/internal/app/passkey"
@@ -76,9 +77,7 @@ func (a Authenticator) header() []byte {
 
 func (a Authenticator) clientData(kind string, challenge []byte) []byte {
 	data := map[string]any{"type": kind, "challenge": base64.RawURLEncoding.EncodeToString(challenge), "origin": a.Origin, "crossOrigin": false}
-	for name, value := range a.ClientData {
-		data[name] = value
-	}
+	maps.Copy(data, a.ClientData)
 	return must(json.Marshal(data))
 }
 

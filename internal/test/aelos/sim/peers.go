@@ -207,9 +207,9 @@ func (conn *connection) open() bool { return conn.sock.Open() && conn.sock.Attac
 
 // newest returns the peer's newest open connection, or nil.
 func (p *peer) newest() *connection {
-	for i := len(p.conns) - 1; i >= 0; i-- {
-		if p.conns[i].open() {
-			return p.conns[i]
+	for _, conn := range slices.Backward(p.conns) {
+		if conn.open() {
+			return conn
 		}
 	}
 	return nil

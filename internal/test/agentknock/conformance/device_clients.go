@@ -1,6 +1,7 @@
 package conformance
 
 import (
+	"slices"
 	"testing"
 
 	peer "blindpost/shared/client/agentknock"
@@ -33,13 +34,11 @@ func clientStatesAll(t *testing.T, r *relay) {
 					client.setState(deviceConn, state)
 				}
 				deviceConn.optional = nil
-				for _, state := range allowed[from] {
-					if state == to {
-						deviceConn.forgetSeen()
-						client.setState(deviceConn, to)
-						deviceConn.wantNoMoreFrames()
-						return
-					}
+				if slices.Contains(allowed[from], to) {
+					deviceConn.forgetSeen()
+					client.setState(deviceConn, to)
+					deviceConn.wantNoMoreFrames()
+					return
 				}
 				deviceConn.send(peer.Frame{Type: peer.SetClientState, ClientID: client.ID, State: to})
 				f, err := deviceConn.frame()

@@ -2,6 +2,7 @@ package conformance
 
 import (
 	"fmt"
+	"maps"
 	"testing"
 	"time"
 
@@ -134,16 +135,14 @@ func frameForbidden(t *testing.T, r *relay) {
 func frameMalformed(t *testing.T, r *relay) {
 	h, _, client, clientConn := r.connectedPair(t)
 	all := malformed(client.ID, newID())
-	for what, text := range map[string]string{
+	maps.Copy(all, map[string]string{
 		"a state without client": `{"type":"set_client_state","state":"active"}`,
 		"a client without state": fmt.Sprintf(`{"type":"set_client_state","client_id":%q}`, client.ID),
 		"state 7":                fmt.Sprintf(`{"type":"set_client_state","client_id":%q,"state":7}`, client.ID),
 		"state null":             fmt.Sprintf(`{"type":"set_client_state","client_id":%q,"state":null}`, client.ID),
 		"an unknown state":       fmt.Sprintf(`{"type":"set_client_state","client_id":%q,"state":"nonsense"}`, client.ID),
 		"a wrong client id":      `{"type":"set_client_state","client_id":"x","state":"revoked"}`,
-	} {
-		all[what] = text
-	}
+	})
 	for what, text := range all {
 		e := h.open()
 		e.sendText(text)

@@ -57,7 +57,7 @@ func TestKnockRefusedBody(t *testing.T) {
 // connection for long.
 func TestKnockRefusedBeforeItsBody(t *testing.T) {
 	// net/http sleeps for a fixed time (rstAvoidanceDelay) before it closes a connection with an unread body, so that no
-	// reset discards its answer. Since Go 1.27 that includes a body whose reading has timed out.
+	// reset discards its answer. That includes a body whose reading has timed out.
 	const resetAvoidance = 500 * time.Millisecond
 	const longest = 7*time.Second + resetAvoidance
 	inBubble(t, func(_ *testing.T, w *world) {

@@ -126,8 +126,7 @@ func TestKnockPairingAttempt(t *testing.T) {
 		m := knockpeer.NewClient(device.relay, device.addr, time.Now())
 		dial := func() (*peerConn, *knockpeer.Refusal) {
 			c, err := m.DialPairing(w.stepContext(), knockpeer.Options{})
-			var refusal *knockpeer.Refusal
-			if errors.As(err, &refusal) {
+			if refusal, ok := errors.AsType[*knockpeer.Refusal](err); ok {
 				return nil, refusal
 			}
 			return device.wrapConn("pairing client", c, err), nil

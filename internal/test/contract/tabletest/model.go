@@ -2,6 +2,7 @@ package tabletest
 
 import (
 	"errors"
+	"maps"
 	"sort"
 	"strconv"
 	"strings"
@@ -54,9 +55,7 @@ func (m *model) evaluate(op table.Op, now time.Time) outcome {
 	case table.Delete:
 		return outcome{write: true}
 	case table.Update:
-		for name, v := range it.attrs {
-			next.attrs[name] = v
-		}
+		maps.Copy(next.attrs, it.attrs)
 		next.expires = it.expires
 		if op.KeepForever {
 			next.expires = 0

@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"io"
+	"maps"
 	"net"
 	"net/http"
 	"sync"
@@ -90,9 +91,7 @@ func (w *world) request(l dialOptions) (net.Conn, *bufio.Reader, *http.Response)
 		"Connection": {"Upgrade"}, "Upgrade": {"websocket"}, "Sec-Websocket-Version": {"13"},
 		"Sec-Websocket-Key": {"dGhlIHNhbXBsZSBub25jZQ=="}, "X-Forwarded-Proto": {"https"}, "X-Forwarded-For": {l.from},
 	}
-	for k, v := range l.header {
-		h[k] = v
-	}
+	maps.Copy(h, l.header)
 	req, err := http.NewRequest(http.MethodGet, "http://relay"+skald.Path, nil)
 	if err != nil {
 		w.T.Fatal(err)

@@ -119,7 +119,7 @@ func TestSection10_AuthorizeIsDelayed(t *testing.T) {
 		for range more {
 			agent.send(rawpeer.Authorize())
 		}
-		for answered := 0; answered < more; answered++ {
+		for answered := range more {
 			a := agent.next()
 			for waited := 0; a == nil && waited < 20; waited++ {
 				w.Sleep(100 * time.Millisecond)

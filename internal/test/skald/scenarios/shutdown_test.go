@@ -2,6 +2,7 @@ package scenarios
 
 import (
 	"context"
+	"maps"
 	"net/http"
 	"net/http/httptest"
 	"testing"
@@ -17,9 +18,7 @@ import (
 func (w *world) get(path string, header http.Header) *httptest.ResponseRecorder {
 	req := httptest.NewRequest(http.MethodGet, "http://relay"+path, nil)
 	req.RemoteAddr = "127.0.0.1:40000"
-	for k, v := range header {
-		req.Header[k] = v
-	}
+	maps.Copy(req.Header, header)
 	rec := httptest.NewRecorder()
 	w.Node.Server.ServeHTTP(rec, req)
 	return rec

@@ -201,8 +201,7 @@ func (c *Client) errorOf(res *http.Response) error {
 
 // withoutURL takes the URL out of an error: a close reason is in it.
 func withoutURL(err error) error {
-	var u *url.Error
-	if errors.As(err, &u) {
+	if u, ok := errors.AsType[*url.Error](err); ok {
 		return u.Err
 	}
 	return err

@@ -105,13 +105,11 @@ func resultOf(err error) string {
 // callCtx is the one with the call's timeout.
 func (h *handler) classify(ctx, callCtx context.Context, target string, err error) *callError {
 	e := &callError{target: target, result: unreachable}
-	var api smithy.APIError
-	var response *awsclient.ResponseError
-	if errors.As(err, &api) {
+	if api, ok := errors.AsType[smithy.APIError](err); ok {
 		e.code = api.ErrorCode()
 	}
 	status := 0
-	if errors.As(err, &response) {
+	if response, ok := errors.AsType[*awsclient.ResponseError](err); ok {
 		status = response.HTTPStatusCode()
 	}
 	switch {

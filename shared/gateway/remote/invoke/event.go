@@ -3,6 +3,7 @@ package invoke
 import (
 	"crypto/rand"
 	"encoding/base64"
+	"maps"
 	"net/http"
 	"net/url"
 	"strconv"
@@ -68,9 +69,7 @@ func (h *handler) variables() map[string]string {
 // parameter, as a CloudFront function does it.
 func (h *handler) connectEvent(e gateway.ConnectEvent, p *peer) events.APIGatewayWebsocketProxyRequest {
 	query := url.Values{}
-	for name, values := range e.Query {
-		query[name] = values
-	}
+	maps.Copy(query, e.Query)
 	query[h.o.PathParameter] = []string{e.Path}
 	header := e.Header.Clone()
 	forwarded := append(header.Values("X-Forwarded-For"), p.sourceIP)

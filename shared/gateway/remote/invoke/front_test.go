@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"maps"
 	"net"
 	"net/http"
 	"net/http/httptest"
@@ -34,9 +35,7 @@ const testTimeout = 20 * time.Second
 func dial(t *testing.T, url string, more http.Header) (*websocket.Conn, *http.Response, error) {
 	t.Helper()
 	h := header()
-	for name, v := range more {
-		h[name] = v
-	}
+	maps.Copy(h, more)
 	ctx, cancel := context.WithTimeout(context.Background(), testTimeout)
 	defer cancel()
 	ws, res, err := websocket.Dial(ctx, url, &websocket.DialOptions{HTTPHeader: h})
@@ -71,8 +70,7 @@ func wantClose(t *testing.T, ws *websocket.Conn, code gateway.CloseCode) {
 	defer cancel()
 	for {
 		_, data, err := ws.Read(ctx)
-		var ce websocket.CloseError
-		if errors.As(err, &ce) {
+		if ce, ok := errors.AsType[websocket.CloseError](err); ok {
 			if ce.Code != websocket.StatusCode(code) {
 				t.Errorf("closed with %d %q, want %d", ce.Code, ce.Reason, code)
 			}

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"io"
 	"log"
+	"maps"
 	"net/http"
 	"strings"
 	"time"
@@ -103,9 +104,7 @@ func writeAnswer(w http.ResponseWriter, out []byte) bool {
 	if err != nil {
 		return false
 	}
-	for name, values := range headerOf(res.Headers, res.MultiValueHeaders) {
-		w.Header()[name] = values
-	}
+	maps.Copy(w.Header(), headerOf(res.Headers, res.MultiValueHeaders))
 	if res.StatusCode == http.StatusUpgradeRequired {
 		w.Header().Set("Connection", "Upgrade")
 		w.Header().Set("Upgrade", "websocket")

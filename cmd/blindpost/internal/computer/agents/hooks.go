@@ -3,6 +3,7 @@ package agents
 import (
 	"blindpost/internal/app/card"
 	"blindpost/internal/util/textfile"
+	"maps"
 )
 
 // This file has what the hooks of Claude Code and Codex share.
@@ -58,9 +59,7 @@ func decide(r card.Response, more object) Output {
 	decision := object{"behavior": "deny", "message": rejection(r)}
 	if r.Yes {
 		decision = object{"behavior": "allow"}
-		for name, value := range more {
-			decision[name] = value
-		}
+		maps.Copy(decision, more)
 	}
 	return Output{JSON: permissionDecision(decision)}
 }

@@ -1,6 +1,7 @@
 package bridge
 
 import (
+	"maps"
 	"net/http"
 	"slices"
 	"strings"
@@ -78,10 +79,7 @@ func (c *chatLines) addText(text string) {
 }
 
 func (c *chatLines) addObject(parent, doc string, depth int) {
-	members := map[string]string{}
-	for name, value := range rawjson.Members(doc) {
-		members[name] = value
-	}
+	members := maps.Collect(rawjson.Members(doc))
 	var shown []string
 	label := "title" // of a field in Slack
 	if members[label] == "" {

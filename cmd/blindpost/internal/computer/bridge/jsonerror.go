@@ -24,10 +24,10 @@ func checkJSON(body string) *refusal {
 	if !ok {
 		return refuse(codeJSON, "the JSON is not valid")
 	}
-	// Go 1.26 counts the first byte of a wrong character, such as a curly quote, and Go 1.27 all of its bytes.
+	// The offset counts all bytes of a wrong character, such as a curly quote.
 	_, size := utf8.DecodeLastRuneInString(ended[:syntax.Offset])
 	offset := int(syntax.Offset) - size
-	// Go 1.26 reports the first wrong digit of an escape, as in "C:\users", and Go 1.27 the end of its four characters.
+	// For a wrong escape, as in "C:\users", it is the end of the four characters, and not the first wrong digit.
 	if match := beforeWrongDigit.FindStringSubmatch(body[:offset]); match != nil {
 		offset = len(match[1])
 	}

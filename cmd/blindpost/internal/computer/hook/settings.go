@@ -115,7 +115,7 @@ func splitEntries(group agents.Object, location agents.Entry) (ours []agents.Ent
 	return ours, others
 }
 
-// arrayOf keeps the spelling of each value. Since Go 1.27, encoding/json would escape U+2028 and U+2029 in it.
+// arrayOf keeps the spelling of each value. Otherwise encoding/json would escape U+2028 and U+2029 in it.
 func arrayOf(values []json.RawMessage) json.RawMessage {
 	array := []byte{'['}
 	for i, value := range values {

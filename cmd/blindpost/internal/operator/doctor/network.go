@@ -161,8 +161,7 @@ func (d *doctor) certificateProblem(chain []*x509.Certificate) (problem, advice 
 	if err == nil {
 		return "", ""
 	}
-	var unknown x509.UnknownAuthorityError
-	if !errors.As(err, &unknown) {
+	if _, ok := errors.AsType[x509.UnknownAuthorityError](err); !ok {
 		return plainError(err), "Get another certificate."
 	}
 	if leaf.CheckSignatureFrom(leaf) == nil || leaf.Issuer.String() == leaf.Subject.String() {
