@@ -96,7 +96,7 @@ func (s *askScene) ask(in *inbox.Service) askCost {
 		if ctx.Err() != nil {
 			s.t.Fatal("a phone has got no push")
 		}
-		time.Sleep(10 * time.Millisecond)
+		time.Sleep(100 * time.Microsecond) // the next frame may follow the second push within a few milliseconds
 	}
 	left := s.provider.pushesAfter(asked)
 	return askCost{firstPush: left[0].Sub(asked), secondPush: left[1].Sub(asked), frames: s.api.Traffic().Since(before).FramesIn}
