@@ -64,14 +64,14 @@ test-dynamo: ## run the storage tests, the simulation and the demo of the functi
 # internal/test/README.md says why ministack fails these two.
 MINISTACK_DIFFERS := ^TestMeterAgreesWithDynamoDB$$|^TestConformance(InTrouble)?$$/^Transact$$/^of_too_many_bytes_is_refused$$
 ON_EMULATORS = ./.ci/standins/others run $(GO) test -count=1
-test-emulators: ## test the table, the queue, the push sender and the compiled functions against the emulators ministack, ElasticMQ and moto; needs a JDK, Maven and Python 3.10 or later
+test-emulators: ## test the table, the queue, the push sender and the compiled functions against the emulators ministack, ElasticMQ and moto; needs a JDK, Maven and Python 3.14 or later
 	$(ON_EMULATORS) -tags others -run '^TestMinistack' ./internal/test/emulator/localaws
 	$(ON_EMULATORS) -tags aws -timeout 45m -skip '$(MINISTACK_DIFFERS)' ./shared/table/dynamo
 	$(ON_EMULATORS) -tags aws ./cmd/local-lambda -run OverDynamo
 	$(ON_EMULATORS) -tags others -timeout 10m -run 'Over(ElasticMQ|Moto)$$' ./shared/queue/sqs ./shared/push/sns
 	$(ON_EMULATORS) -tags aws -timeout 45m -parallel 4 -short -v -run '^TestConformance$$' ./internal/test/emulator/localaws
 
-test-sam: build ## test the functions in the containers of `sam local start-lambda`, with an edited build, the doctor, the demo and the Skald suite; needs Node, Python 3.10 or later, and root on Debian
+test-sam: build ## test the functions in the containers of `sam local start-lambda`, with an edited build, the doctor, the demo and the Skald suite; needs Node, Python 3.14 or later, and root on Debian
 	./.ci/docker .ci/sam-test $(GO) test -tags sam -count=1 -timeout 45m -parallel 2 -short -v -run '^TestSAM$$' ./cmd/blindpost/internal/try/demo
 
 try-sam: ## run the functions in SAM's containers, until Ctrl-C; needs Docker, Node and the SAM CLI

@@ -1,4 +1,4 @@
-JS_LINTERS := eslint@9.39.5 @eslint/js@9.39.5 globals@17.15.1 typescript@5.9.3 @types/node@20.19.25 @types/ws@8.18.2
+JS_LINTERS := eslint@10.17.0 @eslint/js@10.0.1 globals@17.16.0 typescript@7.1.2 @types/node@26.6.13 @types/ws@8.18.2
 JS_TOOLS := $(CURDIR)/.tools/javascript-lint
 
 # These files are older than the checks, and stay out of them. Do not add to this list.
@@ -14,7 +14,7 @@ JS_SOURCE = $(filter-out internal/test/% internal/app/webapp/test/% %.test.js %.
 # tsc reports on every file that a checked one imports. So both tools run on a copy of the files,
 # in which the unchecked ones are marked, and from which the tools' packages can be imported.
 .PHONY: lint-javascript test-page
-lint-javascript: ## run ESLint on the JavaScript, and tsc --checkJs on all of it but the tests; needs Node 20 or later
+lint-javascript: ## run ESLint on the JavaScript, and tsc --checkJs on all of it but the tests; needs Node 26 or later
 	@.ci/tool npm javascript-lint $(JS_LINTERS)
 	@set -e; copy=$$(mktemp -d); trap 'rm -rf "$$copy"' EXIT; \
 	  tar cf - $(JS_FILES) $(JS_DECLARATIONS) | tar xf - -C "$$copy"; \
@@ -25,12 +25,12 @@ lint-javascript: ## run ESLint on the JavaScript, and tsc --checkJs on all of it
 	  for f in $(wildcard $(JS_UNCHECKED)); do { echo '// @ts-nocheck'; cat $$f; } >"$$copy/$$f"; done; \
 	  cd "$$copy"; ln -s $(JS_TOOLS)/node_modules .; status=0; \
 	  node_modules/.bin/eslint --max-warnings 0 --config internal/app/webapp/test/eslint.config.mjs $(JS_CHECKED) || status=1; \
-	  node_modules/.bin/tsc --allowJs --checkJs --noEmit --strict --skipLibCheck --target es2023 \
+	  node_modules/.bin/tsc --allowJs --checkJs --noEmit --strict --skipLibCheck --target es2023 --types node \
 	    --module preserve --moduleDetection force $(JS_SOURCE) || status=1; \
 	  echo "ESLint: $(words $(JS_CHECKED)) files, tsc: $(words $(JS_SOURCE))"; exit $$status
 
 test-browser: test-page
-test-page: ## run the unit tests of the web app and the JavaScript client in Node, without a browser; needs Node 20.19 or later
+test-page: ## run the unit tests of the web app and the JavaScript client in Node, without a browser; needs Node 26 or later
 	node --test --test-reporter=dot $(filter-out %/phone.test.mjs %/app.test.mjs %/pairing.test.mjs,$(wildcard internal/app/webapp/test/*.test.mjs))
 
 .PHONY: test-cards
@@ -73,7 +73,7 @@ test-worker: build bin/old/5df036dc bin/old/b1686414 bin/old/153931de bin/old/9b
 	./.ci/node chromium firefox-esr
 	./.ci/loopback node --test-reporter=spec internal/app/webapp/test/worker.mjs
 
-test-webkit: build ## test the web app in WebKitGTK; needs Node 20, openssl, and root on Debian if WebKit is not installed
+test-webkit: build ## test the web app in WebKitGTK; needs Node 26, openssl, and root on Debian if WebKit is not installed
 	./.ci/node WebKitWebDriver:webkit2gtk-driver xvfb-run:xvfb xauth dbus-run-session:dbus
 	./.ci/loopback xvfb-run --auto-servernum dbus-run-session node --test-reporter=spec internal/app/webapp/test/webkit.mjs
 

@@ -32,17 +32,19 @@ jobs:
           cache: false
       - uses: actions/setup-node@v7
         with:
-          node-version: 22
+          node-version: 26
+      - uses: mamba-org/setup-micromamba@v3
+        with:
+          micromamba-binary-path: /usr/local/bin/micromamba
+          init-shell: none
       - name: Install what .ci/run takes for granted
         run: |
           git config --system --add safe.directory '*'
           apt-get update -q
-          apt-get install -q -y --no-install-recommends python3-venv default-jdk-headless maven iproute2 procps
-      - uses: mamba-org/setup-micromamba@v3
-        if: inputs.steps != 'gate'
-        with:
-          micromamba-binary-path: /usr/local/bin/micromamba
-          init-shell: none
+          apt-get install -q -y --no-install-recommends iproute2 procps
+          # Debian's Python and Java are too old. Only these programs are linked, so that no other one hides Debian's.
+          micromamba create -q -y -p /opt/languages -c conda-forge "python=$(cat .python-version)" openjdk=25 maven
+          ln -s /opt/languages/bin/python3 /opt/languages/bin/java /opt/languages/bin/javac /opt/languages/bin/mvn /usr/local/bin
       - run: .ci/run "$STEPS"
         env:
           STEPS: ${{ inputs.steps }}

@@ -36,7 +36,7 @@ jobs:
           cache-dependency-path: ./blindpost/go.sum
       - uses: actions/setup-node@v7
         with:
-          node-version: 22
+          node-version: 26
       - name: Build the command
         run: CGO_ENABLED=0 go -C ../blindpost build -trimpath -o bin/blindpost ./cmd/blindpost
       # The CDK app reads the stack and the region's logging role, so it must run after the sign-in.
@@ -45,7 +45,7 @@ jobs:
           role-to-assume: arn:aws:iam::123456789012:role/BlindpostPipeline
           aws-region: eu-central-1
       - name: Deploy
-        run: npx 'aws-cdk@^2.1149.0' deploy --require-approval never --outputs-file outputs.json
+        run: npx 'aws-cdk@^2.1152.0' deploy --require-approval never --outputs-file outputs.json
       # The CDK's outputs name the stack that it has deployed, so a staging stack cannot pass by verifying production.
       # Status 3, "not verified", fails this step too. `make deploy` would count it as a success.
       - name: Verify

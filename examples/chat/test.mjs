@@ -11,7 +11,6 @@ import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { Client } from "blindpost-client";
-import WebSocket from "ws";
 
 /** @import { TestContext } from "node:test" */
 /** @import { Payload, Store } from "blindpost-client" */
@@ -70,7 +69,7 @@ async function startRelay(t) {
 async function scan(t, backend) {
   /** @type {Payload[]} */
   const received = [];
-  const client = new Client({ store: memoryStore(), WebSocket, onMessage: (payload) => received.push(payload) });
+  const client = new Client({ store: memoryStore(), onMessage: (payload) => received.push(payload) });
   t.after(() => client.close());
   const digits = await client.pair(await backend.read(/Pairing code: (.+)\n/));
   assert.equal(await backend.read(/show ([\d ]+)\?/), digits);

@@ -3,21 +3,16 @@
 Copy this file into your project. docs/spec/backend.md lists the methods and the events.
 """
 
-from __future__ import annotations
-
 import asyncio
 import itertools
 import json
 import os
 import subprocess
 import threading
+from collections.abc import Iterator
 from concurrent.futures import Future
 from contextlib import suppress
-from typing import TYPE_CHECKING, Any
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
-    from typing import Self
+from typing import Any, Self
 
 
 class BlindpostError(Exception):

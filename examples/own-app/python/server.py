@@ -1,7 +1,5 @@
 """The same app in a web server, for phones that backend.py has paired. docs/relay/backend-recipes.md says how to run it."""
 
-from __future__ import annotations
-
 import atexit
 import os
 import signal

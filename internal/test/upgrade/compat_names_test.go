@@ -45,7 +45,7 @@ func TestCompatAPINamesPlanted(t *testing.T) {
 		func Internal() {}`
 	module := func(changes ...string) tree {
 		return writeTree(t, map[string]string{
-			"go.mod":                 "module example.org/m\ngo 1.26\n",
+			"go.mod":                 "module example.org/m\ngo 1.27\n",
 			"shared/client/a/doc.go": strings.NewReplacer(changes...).Replace(source),
 			stackPackage + "/doc.go": "// Package relaystack has [Relay].\npackage relaystack",
 			stackPackage + "/new.go": strings.NewReplacer(changes...).Replace("//go:build cdk\n\npackage relaystack; type Relay struct{}"),

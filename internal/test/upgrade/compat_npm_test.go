@@ -51,7 +51,7 @@ func TestCompatNpmPlanted(t *testing.T) {
 }
 
 var npmTools = sync.OnceValue(func() string {
-	must(current.run(".ci/tool", "npm", "compat-npm", "typescript@5.9.3", "ws@8.23.4", "fake-indexeddb@6.2.9"))
+	must(current.run(".ci/tool", "npm", "compat-npm", "typescript@7.1.2", "ws@8.23.4", "fake-indexeddb@6.2.9"))
 	return filepath.Join(current.dir, ".tools", "compat-npm", "node_modules")
 })
 

@@ -155,7 +155,6 @@ func synthesize(t *testing.T, tr tree, settings map[string]string) (resources, e
 		o := execute(dir, []string{
 			"PATH=" + dir + string(os.PathListSeparator) + os.Getenv("PATH"), "CDK_OUTDIR=" + to, "CDK_CONTEXT_JSON=" + string(context),
 			"JSII_RUNTIME_PACKAGE_CACHE_ROOT=" + filepath.Join(must(os.UserCacheDir()), "aws", "jsii", "package-cache"),
-			"JSII_SILENCE_WARNING_END_OF_LIFE_NODE_VERSION=20,22",
 		}, app)
 		if o.status != 0 {
 			return errors.New(o.stderr)

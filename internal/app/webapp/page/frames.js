@@ -44,7 +44,7 @@ const STREAM_TAG = (2 << 3) | 1; // field 2, fixed64
 /**
  * @param {Uint8Array} peer
  * @param {Message} message
- * @returns {Uint8Array}
+ * @returns {Uint8Array<ArrayBuffer>}
  */
 export function messageFrame(peer, { id, nonce, ciphertext, tested }) {
   if (tested) return encode({ [PUSH_TEST]: {} });
@@ -66,7 +66,7 @@ export function envelopeEntry(peer, message, after) {
  * @param {number} number
  * @param {Uint8Array} stream Eight bytes.
  * @param {Uint8Array[]} entries From envelopeEntry.
- * @returns {Uint8Array}
+ * @returns {Uint8Array<ArrayBuffer>}
  */
 export function envelopeFrame(number, stream, entries) {
   return encode({ [ENVELOPE]: join(encode({ 1: number }), [STREAM_TAG], stream, ...entries) });
@@ -74,7 +74,7 @@ export function envelopeFrame(number, stream, entries) {
 
 /**
  * @param {number} last
- * @returns {Uint8Array}
+ * @returns {Uint8Array<ArrayBuffer>}
  */
 export function ackFrame(last) {
   return encode({ [ACK]: last });

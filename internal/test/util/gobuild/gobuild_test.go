@@ -14,7 +14,7 @@ import (
 
 // sample is a module with a test that builds a program, but imports none of its source.
 var sample = map[string]string{
-	"go.mod":           "module sample\n\ngo 1.26\n",
+	"go.mod":           "module sample\n\ngo 1.27\n",
 	"program/main.go":  `package main; import _ "sample/page"; func main() {}`,
 	"page/page.go":     "package page\nimport \"embed\"\n//go:embed files\nvar Files embed.FS",
 	"page/files/a/b/c": "embedded",

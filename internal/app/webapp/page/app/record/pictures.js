@@ -11,7 +11,11 @@ export const MAX_PICTURE_CHARACTERS = 6_300_000;
 /** @type {(value: any) => boolean} */
 const isLength = (value) => Number.isSafeInteger(value) && value > 0;
 
-/** @type {(value: any) => value is Picture} Other types, such as SVG, can move or depend on the theme. */
+/**
+ * Other types, such as SVG, can move or depend on the theme.
+ * @param {any} value
+ * @returns {value is Picture}
+ */
 export const isPicture = (value) =>
   ["image/jpeg", "image/png"].includes(value?.type) && typeof value.data === "string" && [value.width, value.height].every(isLength);
 

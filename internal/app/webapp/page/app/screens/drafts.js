@@ -14,7 +14,10 @@ const inMemory = new Map();
 /** @type {(computer: Computer, key: string) => string} */
 const nameOf = ({ agent }, key) => `${PREFIX}${agent}:${key}`;
 
-/** @type {(field: HTMLInputElement | HTMLTextAreaElement) => field is HTMLInputElement} */
+/**
+ * @param {HTMLInputElement | HTMLTextAreaElement} field
+ * @returns {field is HTMLInputElement}
+ */
 const isBox = (field) => field.type === "checkbox" || field.type === "radio";
 
 /**

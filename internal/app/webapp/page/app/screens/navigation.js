@@ -27,7 +27,7 @@ export class Navigation {
   #moved;
   /** Whether a call of history.back() is under way. Until it ends, the history must not be changed. */
   #isGoingBack = false;
-  /** @type {{destroy(): void, onclose?: () => void} | undefined} */
+  /** @type {CloseWatcher | undefined} */
   #watcher;
 
   /** @param {(from: Route) => void} moved Is called after each change of the route. */
