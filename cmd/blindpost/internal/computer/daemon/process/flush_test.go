@@ -24,6 +24,7 @@ func (unconnected) SetBusy(bool)                  {}
 // flushOnce returns the outbox that a flush reports, and how long the process has tried to send it.
 func (s *server) flushOnce(t *testing.T) (*ipc.Outbox, time.Duration) {
 	near, far := net.Pipe()
+	defer near.Close() // the decoder may leave the line end unread
 	began := time.Now()
 	go s.flush(caller{conn: far}, new(ipc.FlushCall))
 	var r ipc.Reply
