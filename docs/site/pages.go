@@ -25,8 +25,8 @@ var (
 	//go:embed layout.html
 	layoutText string
 	layout     = template.Must(template.New("").Parse(layoutText))
-	markdown   = parser.New(parser.WithExtensions(extension.TableParser))
-	renderer   = html.New(html.WithExtensions(extension.TableHTMLRenderer))
+	markdown   = parser.New(parser.WithExtensions(extension.NewTableParser()))
+	renderer   = html.New(html.WithExtensions(extension.NewTableHTMLRenderer()))
 	notInID    = regexp.MustCompile(`[^\pL\pN _-]`)
 	// scrollable lets a keyboard reach what may be wider than the screen.
 	scrollable = strings.NewReplacer("<pre>", `<pre tabindex="0">`, "<table>", `<table tabindex="0">`)

@@ -87,8 +87,7 @@ func (f *chatFlags) dial(s *terminal.Screen) (skald.DialOptions, error) {
 	}
 	c := &tls.Config{MinVersion: tls.VersionTLS12, RootCAs: roots}
 	if f.insecure {
-		// The user has decided so; messages stay encrypted end to end.
-		c.InsecureSkipVerify = true
+		c.InsecureSkipVerify = true //nolint:gosec // the user has given --insecure, and messages stay encrypted end to end
 		s.Warn("Careful, --insecure: anybody could pretend to be the relay. They could not read messages, but could see who is talking and withhold messages.")
 	}
 	return skald.DialOptions{TLSConfig: c}, nil
