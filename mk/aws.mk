@@ -25,7 +25,7 @@ demo-lambda: local-lambda ## show each Lambda invocation of a pairing, a push, a
 test-scripts-lambda: ## run the commands' test scripts against the relay of `make run-lambda`
 	$(GO) test -tags aws -count=1 -timeout 20m -parallel 8 -run 'OnLambda$$' ./cmd/blindpost
 
-test-infra: ## check the AWS stack with its template tests, cdk-nag, cfn-lint and sam validate, and render API Gateway's request template in Velocity; needs Node, Python, a JDK and Maven
+test-infra: ## check the AWS stack with its template tests, cdk-nag, cfn-lint and sam validate, and render API Gateway's request template in Velocity; needs Node, exactly Python 3.14, a JDK and Maven
 	./.ci/infra
 
 # The short forms run every scenario, and the long scenarios with a fifth of their rounds.
@@ -71,7 +71,7 @@ test-emulators: ## test the table, the queue, the push sender and the compiled f
 	$(ON_EMULATORS) -tags others -timeout 10m -run 'Over(ElasticMQ|Moto)$$' ./shared/queue/sqs ./shared/push/sns
 	$(ON_EMULATORS) -tags aws -timeout 45m -parallel 4 -short -v -run '^TestConformance$$' ./internal/test/emulator/localaws
 
-test-sam: build ## test the functions in the containers of `sam local start-lambda`, with an edited build, the doctor, the demo and the Skald suite; needs Node, Python 3.14 or later, and root on Debian
+test-sam: build ## test the functions in the containers of `sam local start-lambda`, with an edited build, the doctor, the demo and the Skald suite; needs Node, exactly Python 3.14, and root on Debian
 	./.ci/docker .ci/sam-test $(GO) test -tags sam -count=1 -timeout 45m -parallel 2 -short -v -run '^TestSAM$$' ./cmd/blindpost/internal/try/demo
 
 try-sam: ## run the functions in SAM's containers, until Ctrl-C; needs Docker, Node and the SAM CLI

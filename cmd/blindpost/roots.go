@@ -22,8 +22,8 @@ func needsFallbackRoots(system string, getenv func(string) string, files []strin
 	switch {
 	case strings.Contains(getenv("GODEBUG"), "x509usefallbackroots"):
 		return true
-	case system == "darwin", system == "windows": // they verify certificates themselves, unless a variable names the roots
-		return getenv("SSL_CERT_FILE") != "" || getenv("SSL_CERT_DIR") != ""
+	case system == "darwin", system == "windows": // they verify certificates themselves
+		return false
 	case system != "linux":
 		return true
 	}

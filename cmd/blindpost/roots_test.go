@@ -28,8 +28,6 @@ func TestFallbackRootsAreSkippedOnlyBesideRealOnes(t *testing.T) {
 		{"the user's file", "linux", map[string]string{"SSL_CERT_FILE": good}, nil, false},
 		{"the user's file is missing", "linux", map[string]string{"SSL_CERT_FILE": missing}, []string{good}, true},
 		{"macOS", "darwin", nil, nil, false},
-		{"the user's file replaces the keychain", "darwin", map[string]string{"SSL_CERT_FILE": missing}, nil, true},
-		{"the user's folder replaces the store", "windows", map[string]string{"SSL_CERT_DIR": missing}, nil, true},
 		{"the user asks for them", "darwin", map[string]string{"GODEBUG": "x509usefallbackroots=1"}, nil, true},
 		{"a system with other files", "freebsd", nil, []string{good}, true},
 	} {
