@@ -74,7 +74,7 @@ func startEmulator(t *testing.T) *emulator {
 		}
 	}))
 
-	// The functions inherit this environment.
+	// emulator.py says which of these variables reach the functions.
 	dir := t.TempDir()
 	p := start(t, []string{
 		"PATH=" + os.Getenv("PATH"), "HOME=" + dir, "TMPDIR=" + dir, "SSL_CERT_FILE=" + e.file, "AWS_EC2_METADATA_DISABLED=true",
