@@ -95,8 +95,8 @@ func clearDeadLetter(t *testing.T, e *emulator, c *computer, operator *shell) {
 
 	// The later blocks need the first one's shell, so it runs each time. That also shows that looking removes nothing.
 	look := steps.block("receive-message")
-	// ministack has no redrive. Its refusal shows only that the CLI takes the arguments, and that the policy allows the call.
-	operator.paste(look+steps.block("start-message-move-task")).Ends(254, body, "InvalidAction", "StartMessageMoveTask")
+	// The redrive starts, but moves nothing, because this letter has come from no queue.
+	operator.paste(look+steps.block("start-message-move-task")).Ends(0, body, "TaskHandle")
 	operator.paste(look+steps.block("purge-queue")).Ends(0, body)
 	if n := e.queueLength(t, queue); n != "0" {
 		t.Errorf("after the purge the dead-letter queue has %s messages, want 0", n)

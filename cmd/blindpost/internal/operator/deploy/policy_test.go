@@ -75,7 +75,7 @@ func (s statement) allows(action, resource string) bool {
 	return matches(s.Action, action) && matches(s.Resource, resource)
 }
 
-// The emulator has no redrive. Its actions are those of "Configuring queue permissions for dead-letter queue redrive" in
+// make test-deploy only starts a redrive. Its actions are those of "Configuring queue permissions for dead-letter queue redrive" in
 // the developer guide of SQS.
 func TestPolicyAllowsTheOperatorsSteps(t *testing.T) {
 	const (
