@@ -214,10 +214,12 @@ func TestClaudeLeftAlone(t *testing.T) {
 		term.pressUntil("BTab", "plan mode", func() bool { return strings.Contains(term.screen(), "plan mode on") })
 		term.shows(term.start(c.model.task()).done())
 		plan := call{"ExitPlanMode", object{}}
-		term.start(c.claudeTask(call{"Write", object{"file_path": c.model.planFile(), "content": "# Cache\n- Add one\n"}}, plan, plan))
+		write := func(text string) call { return call{"Write", object{"file_path": c.model.planFile(), "content": text}} }
+		// Claude Code offers a rejected plan again only if it has changed.
+		term.start(c.claudeTask(write("# Cache\n- Add one\n"), plan, write("# Shorter\n"), plan))
 		p.answer(p.card(`"markdown"`, "# Cache"), no("shorter, please"), inbox.Taken)
 		c.told("shorter, please")
-		p.answer(p.card(`"markdown"`, "# Cache"), yes, inbox.Taken)
+		p.answer(p.card(`"markdown"`, "# Shorter"), yes, inbox.Taken)
 		c.told("approved your plan")
 	})
 }
