@@ -106,7 +106,7 @@ func clearDeadLetter(t *testing.T, e *emulator, c *computer, operator *shell) {
 	wantSilent(t, operator.paste(definition+steps.find("where `(output .+?)` prints nothing")))
 }
 
-// restoreTable copies a table to the table Blindpost-Restored. ministack ignores the time, and copies the current items.
+// restoreTable copies a table to the table Blindpost-Restored.
 func restoreTable(t *testing.T, e *emulator, operator, administrator *shell, table string) {
 	steps := readSection(t, changesPage, "Restore the table")
 	restore := steps.block("restore-table-to-point-in-time")

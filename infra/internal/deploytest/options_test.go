@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/dynamodb"
@@ -219,9 +220,11 @@ func (e *emulator) restore(t *testing.T, table, name string) {
 	t.Helper()
 	client := dynamodb.NewFromConfig(e.config)
 	_, err := client.RestoreTableToPointInTime(t.Context(), &dynamodb.RestoreTableToPointInTimeInput{
-		SourceTableName: &table, TargetTableName: &name, UseLatestRestorableTime: aws.Bool(true),
+		SourceTableName: &table, TargetTableName: &name, RestoreDateTime: aws.Time(time.Now()),
 	})
 	must(t, err)
+	restored := dynamodb.NewTableExistsWaiter(client, func(o *dynamodb.TableExistsWaiterOptions) { o.MinDelay = time.Second })
+	must(t, restored.Wait(t.Context(), &dynamodb.DescribeTableInput{TableName: &name}, time.Minute))
 	_, err = client.UpdateTimeToLive(t.Context(), &dynamodb.UpdateTimeToLiveInput{
 		TableName: &name, TimeToLiveSpecification: &tabletypes.TimeToLiveSpecification{Enabled: aws.Bool(true), AttributeName: aws.String("ttl")},
 	})
