@@ -109,7 +109,7 @@ func (e *emulator) physicalIDs(t *testing.T, stack string) map[string]string {
 func unpackRelease(t *testing.T, commit string) string {
 	folder := t.TempDir()
 	const unpack = `cd "$0"; git archive "$1" | tar -xC "$2"; cp go.mod go.sum "$2"; go -C "$2" mod edit -module blindpost
-		for file in shared/table/mem/*.go; do sed "s,$(go list -m)/,blindpost/," "$file" >"$2/$file"; done`
+		for file in shared/table/mem/*.go; do sed "s,$(go list -m),blindpost," "$file" >"$2/$file"; done`
 	start(t, os.Environ(), "sh", "-ec", unpack, root, commit, folder).Input("").Ends(0)
 	return folder
 }
