@@ -156,6 +156,9 @@ func (s *server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 			s.hints.print(forbiddenHint)
 		}
 		s.api.ServeHTTP(w, r)
+	case r.Method == http.MethodPost && strings.HasPrefix(r.URL.Path, inprocess.InvokePrefix):
+		// Nothing checks a signature here, so a page in the developer's browser must not be able to post.
+		http.NewCrossOriginProtection().Handler(http.HandlerFunc(s.stack.ServeControl)).ServeHTTP(w, r)
 	case r.URL.Path == stagePath+browser.AppPath: // the link of a pair without --app-url
 		s.hints.print(appHint)
 		http.Redirect(w, r, browser.AppPath, http.StatusFound)

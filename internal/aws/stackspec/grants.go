@@ -85,6 +85,10 @@ func handlerGrants(function string) []Grant {
 		return []Grant{send(IngressQueue)}
 	case "sweeper":
 		return []Grant{useTable, manageConnections, sendJobs, receive(JobsQueue), readSecret(FrontSecret)}
+	case "control":
+		return []Grant{useTable, manageConnections, sendJobs, readSecret(FrontSecret)}
+	case "reader":
+		return []Grant{{[]string{"dynamodb:GetItem", "dynamodb:Query"}, []Resource{Table}}}
 	}
 	return nil
 }

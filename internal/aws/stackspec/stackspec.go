@@ -31,6 +31,8 @@ var timeouts = map[string]time.Duration{
 	"message":    15 * time.Second,
 	"disconnect": 10 * time.Second,
 	"sweeper":    gateway.MaxHandlerTime,
+	"control":    30 * time.Second, // less than the minute after which the AWS CLI repeats an invocation
+	"reader":     30 * time.Second,
 }
 
 // Timeout is how long Lambda lets a function run.

@@ -12,10 +12,10 @@ import (
 
 func main() {
 	switch f := wiring.Function(os.Getenv("_HANDLER")); f {
-	case wiring.Connect, wiring.Message, wiring.Disconnect, wiring.Sweeper:
+	case wiring.Connect, wiring.Message, wiring.Disconnect, wiring.Sweeper, wiring.Control, wiring.Reader:
 		start.Function(f)
 	default:
-		fmt.Fprintf(os.Stderr, "the handler is %q: it must be connect, message, disconnect or sweeper\n", f)
+		fmt.Fprintf(os.Stderr, "the handler is %q: it must be connect, message, disconnect, sweeper, control or reader\n", f)
 		os.Exit(1)
 	}
 }

@@ -20,6 +20,8 @@
 //	disconnect  the $disconnect or $default route             enqueue, or handleDirect without a queue
 //	sweeper     the schedule                                  handleSchedule
 //	            a batch of the jobs queue                     handleJobs
+//	control     a host's own program                          handleControl
+//	reader      a host's own program                          handleControl
 //
 // The ingress queue is an SQS FIFO queue with one message group for each connection. It carries frames,
 // disconnects and jobs. The jobs queue is optional, and takes the jobs that need no order.

@@ -42,6 +42,8 @@ func (a *App) dispatch(ctx context.Context, f Function, payload []byte) ([]byte,
 		res, err = a.disconnect(ctx, payload)
 	case Sweeper:
 		res, err = a.sweeper(ctx, payload)
+	case Control, Reader:
+		res, err = a.handleControl(ctx, f, payload)
 	default:
 		err = fmt.Errorf("unknown function %q", f)
 	}

@@ -64,6 +64,7 @@ const (
 	HTTPRoute       Trigger = "HTTP"
 	Queue           Trigger = "queue"
 	Schedule        Trigger = "schedule"
+	Direct          Trigger = "invoke"
 )
 
 // Process returns the process of the invocation. The first call takes an idle one, or starts one.

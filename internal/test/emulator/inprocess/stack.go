@@ -185,7 +185,7 @@ func (s *Stack) Start(callback string, connections apigw.API) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.connections = connections
-	for _, f := range []wiring.Function{wiring.Connect, wiring.Message, wiring.Disconnect, wiring.Sweeper} {
+	for _, f := range []wiring.Function{wiring.Connect, wiring.Message, wiring.Disconnect, wiring.Sweeper, wiring.Control, wiring.Reader} {
 		told, err := wiring.Load(s.environment(f, callback), f)
 		if err != nil {
 			return fmt.Errorf("functions/%s: %w", f, err)
