@@ -137,6 +137,7 @@ func TestEachSettingIsTested(t *testing.T) {
 	maps.Copy(left, direct) // which excludes SNS
 	maps.Copy(left, directFCM)
 	maps.Copy(left, forSAM)
+	maps.Copy(left, withControl)
 	maps.Copy(left, variants["public"])
 	maps.Copy(left, otherPathParameter)
 	delete(left, "@aws-cdk/some:flag")

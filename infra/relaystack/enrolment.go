@@ -6,27 +6,20 @@ import (
 	"github.com/aws/aws-cdk-go/awscdk/v2/awsiam"
 
 	"blindpost/internal/aws/awsstack"
-	"blindpost/shared/push/webpush"
 	declared "blindpost/shared/settings"
 )
 
 // GrantEnrolment lets a role run admit, suspend, resume and show of `blindpost admin --aws`, with whole ids. The role
-// can change any item of the table, except the private key for Web Push, which it is denied.
+// can change any item of the table, except the private key for Web Push, which it is denied. A program needs far less with
+// [Relay.Control].
 //
 // A test compares this with examples/aws-team/enrolment-policy.json.
 func (r *Relay) GrantEnrolment(grantee awsiam.IGrantable) {
-	add := func(props *awsiam.PolicyStatementProps) {
-		grantee.GrantPrincipal().AddToPrincipalPolicy(awsiam.NewPolicyStatement(props))
-	}
+	principal := grantee.GrantPrincipal()
 	for _, p := range r.parts.enrolmentPermissions() {
-		add(&awsiam.PolicyStatementProps{Actions: strs(p.actions), Resources: strs(p.resources)})
+		principal.AddToPrincipalPolicy(awsiam.NewPolicyStatement(&awsiam.PolicyStatementProps{Actions: strs(p.actions), Resources: strs(p.resources)}))
 	}
-	add(&awsiam.PolicyStatementProps{
-		Effect:     awsiam.Effect_DENY,
-		Actions:    strs(enrolmentTableActions),
-		Resources:  &[]*string{r.Table.TableArn()},
-		Conditions: &map[string]any{"ForAnyValue:StringEquals": map[string]any{"dynamodb:LeadingKeys": []string{webpush.KeyPartition}}},
-	})
+	principal.AddToPrincipalPolicy(r.parts.denyPushKey(enrolmentTableActions))
 }
 
 // enrolmentTableActions lack Scan, because no condition keeps a scan from an item.

@@ -3,6 +3,7 @@
 package relaystack
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/aws/aws-cdk-go/awscdk/v2"
@@ -28,6 +29,13 @@ var calledServices = []string{"DYNAMODB", "SQS", "SNS", "SECRETS_MANAGER", "APIG
 // title returns the logical id of a function.
 func title(name string) string { return strings.ToUpper(name[:1]) + name[1:] }
 
+func describe(name string) string {
+	if slices.Contains(controlFunctions, name) {
+		return "the " + name + " function, for your own programs"
+	}
+	return "functions/" + name
+}
+
 type function struct {
 	awslambda.Function
 	log  awslogs.LogGroup
@@ -37,15 +45,21 @@ type function struct {
 func (r *relayStack) newFunctions(code artifacts) {
 	r.functions = map[string]*function{}
 	for _, name := range functionNames {
-		r.functions[name] = r.newFunction(name, code)
+		r.functions[name] = r.newFunction(name, name, code)
 	}
 }
 
-func (r *relayStack) newFunction(name string, code artifacts) *function {
+// newFunction creates a function with the program, the settings and the log of a folder below functions/.
+func (r *relayStack) newFunction(name, folder string, code artifacts) *function {
 	id := title(name)
-	log := r.newLogGroup(r.Stack, id+"Log")
+	var log awslogs.LogGroup
+	if name == folder {
+		log = r.newLogGroup(r.Stack, id+"Log")
+	} else {
+		log = r.functions[folder].log // so its events reach those who follow the four logs
+	}
 	role := r.newRole(name, id, log)
-	env := environment(r.functionSettings(name, r.addresses()))
+	env := environment(r.functionSettings(folder, r.addresses()))
 	if declared.SAM.Of(r.Values) {
 		for _, service := range calledServices {
 			env["AWS_ENDPOINT_URL_"+service] = str("")
@@ -56,12 +70,12 @@ func (r *relayStack) newFunction(name string, code artifacts) *function {
 		architecture = awslambda.Architecture_X86_64()
 	}
 	props := &awslambda.FunctionProps{
-		Description:  str("Blindpost: functions/" + name),
-		Code:         code.function(name),
+		Description:  str("Blindpost: " + describe(name)),
+		Code:         code.function(folder),
 		Handler:      str("bootstrap"),
 		Runtime:      awslambda.Runtime_PROVIDED_AL2023(),
 		Architecture: architecture,
-		MemorySize:   jsii.Number(r.perFunction(declared.Memory, name)),
+		MemorySize:   jsii.Number(r.perFunction(declared.Memory, folder)),
 		Timeout:      awscdk.Duration_Seconds(jsii.Number(stackspec.Timeout(name).Seconds())),
 		Environment:  &env,
 		Role:         role,
@@ -71,7 +85,7 @@ func (r *relayStack) newFunction(name string, code artifacts) *function {
 		SystemLogLevelV2:      awslambda.SystemLogLevel(awsstack.SystemLogLevel(r.Values)),
 		ApplicationLogLevelV2: awslambda.ApplicationLogLevel_TRACE,
 	}
-	if code.bundled {
+	if code.bundled || name != folder {
 		props.Handler = str(name)
 	}
 	if n := r.perFunction(declared.Reserved, name); n != 0 {

@@ -3,6 +3,7 @@
 package relaystack
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/aws/aws-cdk-go/awscdk/v2/awsiam"
@@ -71,10 +72,14 @@ func (r *relayStack) newRole(name, id string, log awslogs.LogGroup) awsiam.Role 
 	if name == "sweeper" {
 		p = append(p, r.brakePermissions()...)
 	}
+	policy := document(p)
+	if slices.Contains(controlFunctions, name) {
+		policy.AddStatements(r.denyPushKey([]string{"dynamodb:*"}))
+	}
 	return awsiam.NewRole(r.Stack, str(id+"Role"), &awsiam.RoleProps{
-		Description:    str("Blindpost: functions/" + name),
+		Description:    str("Blindpost: " + describe(name)),
 		AssumedBy:      awsiam.NewServicePrincipal(str("lambda.amazonaws.com"), nil),
-		InlinePolicies: &map[string]awsiam.PolicyDocument{"permissions": document(p)},
+		InlinePolicies: &map[string]awsiam.PolicyDocument{"permissions": policy},
 	})
 }
 

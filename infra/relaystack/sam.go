@@ -68,6 +68,10 @@ func samTemplate(deployed []byte, code samCode) ([]byte, error) {
 		if name := strings.ToLower(id); slices.Contains(functionNames, name) {
 			code.declare(resource, name)
 		} else {
+			if slices.Contains(controlFunctions, name) {
+				code.declare(resource, "sweeper") // building that function fills its folder
+				delete(ensureObject(resource, "Metadata"), "BuildMethod")
+			}
 			ensureObject(resource, "Metadata")["SkipBuild"] = true // the CDK's own functions come built
 		}
 		variables := ensureObject(resource, "Properties", "Environment", "Variables")
