@@ -3,11 +3,13 @@
 package relaystack
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"maps"
 	"os"
+	"path"
 	"path/filepath"
 	"runtime"
 	"strings"
@@ -78,10 +80,16 @@ func New(scope constructs.Construct, props Props) (*Relay, error) {
 	if scope.Node().TryFindChild(&name) != nil {
 		return nil, fmt.Errorf("the name %s is taken: each relay of an app or a stage must have its own blindpost:stack-name", name)
 	}
+	if err := props.claimStack(scope, name); err != nil {
+		return nil, err
+	}
 	s.report()
 
 	// Two relays must not share this folder, because the CDK stages each path only once.
 	folder := filepath.Join(*stageOf(scope).Outdir(), "blindpost."+name)
+	if _, isStage := scope.(awscdk.Stage); !isStage { // another scope of the stage may have this name in another region
+		folder += "." + *scope.Node().Addr()
+	}
 	if err := s.buildInto(folder, props.Source); err != nil {
 		return nil, err
 	}
@@ -159,6 +167,27 @@ func (p Props) target(scope constructs.Construct) target {
 		to.otherAccount = own
 	}
 	return to
+}
+
+// claimStack refuses a second relay that would be the same stack of CloudFormation, as in two stages with one environment.
+// Another name would abandon a relay that is deployed, and an annotation would let `cdk destroy` delete the wrong one.
+//
+// It compares what the app declares, so the answer does not depend on anybody's credentials.
+func (p Props) claimStack(scope constructs.Construct, name string) error {
+	env := cmp.Or(p.Env, &awscdk.Environment{})
+	stage := stageOf(scope)
+	claim := strings.Join([]string{"blindpost:stack", name, firstResolved(env.Account, stage.Account()), firstResolved(env.Region, stage.Region())}, "/")
+	app := scope.Node().Root().Node()
+	here := path.Join(*scope.Node().Path(), name)
+	for _, entry := range *app.Metadata() {
+		if *entry.Type == claim {
+			return fmt.Errorf("%v and %s would both be the stack %s, so deploying or destroying one would hit the other. "+
+				"Keep that name for the relay that is deployed, and give the other its own blindpost:stack-name. "+
+				"If they go to different accounts or regions, name those in the Env of each stage or of Props", entry.Data, here, name)
+		}
+	}
+	app.AddMetadata(&claim, here, nil)
+	return nil
 }
 
 // stageOf returns the app or the stage that scope is, or lies in.
