@@ -93,7 +93,7 @@ func (s *settings) checkDomain(c *settingErrors) {
 		c.add("blindpost:domain is not in blindpost:hosted-zone-name")
 	}
 	switch {
-	case declared.Edge.Of(s.Values) && !strings.HasPrefix(certificate, "arn:aws:acm:us-east-1:"):
+	case declared.Edge.Of(s.Values) && !strings.HasPrefix(certificate, "arn:aws:acm:us-east-1:") && !isReference(certificate):
 		c.add("blindpost:domain with blindpost:edge needs a blindpost:certificate-arn in us-east-1, because CloudFront accepts no other region")
 	case certificate == "" && !zone:
 		c.add("blindpost:domain needs a blindpost:certificate-arn, or a hosted zone in which a certificate can be validated")
@@ -169,7 +169,7 @@ func (s *settings) checkFunctions(c *settingErrors) {
 		v := declared.For(declared.Functions, contextKey)
 		errs := []error{}
 		for setting, text := range s.functionSettings(name, sampleAddresses) {
-			errs = append(errs, v.Set("", contextKey, setting, text))
+			errs = append(errs, setValue(v, setting, text))
 		}
 		err := errors.Join(append(errs, functions.Check(v.WithoutDefaults(), readers[name]))...)
 		if err != nil && !reported[err.Error()] {

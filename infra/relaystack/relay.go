@@ -31,6 +31,9 @@ type Props struct {
 
 	// Settings have the keys and values of cdk.json, such as "blindpost:admission": "ask". They take precedence over the
 	// app's context, whose settings apply to every relay of the app. docs/relay/settings.md lists them.
+	//
+	// A value may be a pointer. The ARN of a topic, a certificate or a secret, and the id of a hosted zone, may refer to a
+	// resource of another stack, which must not depend on the relay.
 	Settings map[string]any
 
 	// Source is the folder of Blindpost's code, from which the functions are compiled. It must have the version of this
@@ -135,11 +138,14 @@ func (p Props) context(scope constructs.Construct) (map[string]any, error) {
 		if !strings.HasPrefix(key, contextKey("")) {
 			return nil, fmt.Errorf("%s: each key of Props.Settings must begin with %s, as in cdk.json", key, contextKey(""))
 		}
-		all[key] = value
+		var err error
+		if all[key], err = plainValue(value); err != nil {
+			return nil, fmt.Errorf("%s: %w", key, err)
+		}
 	}
 	if p.StackName != nil {
 		key := contextKey(declared.StackName.Name)
-		if other, ok := p.Settings[key]; ok && other != *p.StackName {
+		if _, ok := p.Settings[key]; ok && all[key] != *p.StackName {
 			return nil, errors.New("Props.StackName and " + key + " must not differ")
 		}
 		all[key] = *p.StackName

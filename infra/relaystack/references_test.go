@@ -1,0 +1,75 @@
+//go:build cdk
+
+package relaystack
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/aws/aws-cdk-go/awscdk/v2"
+	"github.com/aws/aws-cdk-go/awscdk/v2/awscertificatemanager"
+	"github.com/aws/aws-cdk-go/awscdk/v2/awsroute53"
+	"github.com/aws/aws-cdk-go/awscdk/v2/awssecretsmanager"
+	"github.com/aws/aws-cdk-go/awscdk/v2/awssns"
+
+	"blindpost/internal/aws/awsstack"
+)
+
+func TestSettingsMayBeReferences(t *testing.T) {
+	app := ownApp(t, nil)
+	shared := awscdk.NewStack(app, str("Shared"), nil)
+	references := map[string]any{
+		"alarm-topic-arn":      awssns.NewTopic(shared, str("OnCall"), nil).TopicArn(),
+		"push-fcm-account-arn": *awssecretsmanager.NewSecret(shared, str("Fcm"), nil).SecretArn(),
+		"hosted-zone-id":       awsroute53.NewHostedZone(shared, str("Zone"), &awsroute53.HostedZoneProps{ZoneName: str("example.org")}).HostedZoneId(),
+		"certificate-arn": awscertificatemanager.NewCertificate(shared, str("Tls"), &awscertificatemanager.CertificateProps{
+			DomainName: str("relay.example.org"),
+		}).CertificateArn(),
+	}
+	chosen := contextOf("edge=true domain=relay.example.org hosted-zone-name=example.org")
+	chosen["blindpost:brake-allowance"] = new(80.0)
+	for name, value := range references {
+		chosen[contextKey(name)] = value
+	}
+	relay := newRelay(t, app, Props{Settings: chosen})
+	text := templateOf(t, relay.Stack).text
+	for _, id := range []string{"OnCall", "Fcm", "Zone", "Tls"} {
+		if !strings.Contains(text, "Ref"+id) || strings.Contains(text, "${Token") {
+			t.Errorf("the template does not refer to %s", id)
+		}
+	}
+	record := awsstack.RecordOf(text)
+	for name := range references {
+		if record.Settings[name] != recordedReference {
+			t.Errorf("the record has %q for %s", record.Settings[name], name)
+		}
+		if _, err := parseContext(map[string]any{contextKey(name): recordedReference}); err == nil {
+			t.Errorf("%s takes the record's placeholder as a value", name)
+		}
+	}
+	if err := relay.parts.checkNamed(record.Settings); err != nil {
+		t.Errorf("the next deployment is refused: %v", err)
+	}
+	if err := readKeys(t, nil).checkNamed(record.Settings); err == nil || !strings.Contains(err.Error(), "alarm-topic-arn") {
+		t.Errorf("a deployment without the references gets %v, want a refusal", err)
+	}
+}
+
+func TestOtherReferencesAreRefusedWithTheirCause(t *testing.T) {
+	app := ownApp(t, nil)
+	parameter := awscdk.NewCfnParameter(awscdk.NewStack(app, str("Shared"), nil), str("P"), &awscdk.CfnParameterProps{Type: str("Number")})
+	for _, c := range []struct {
+		name  string
+		value any
+		want  string
+	}{
+		{"budget-email", parameter.ValueAsString(), "known at the synthesis"},
+		{"throttle-rate", parameter.ValueAsNumber(), "known at the synthesis"},
+		{"aelos-secret-arn", (*string)(nil), "nil pointer"},
+	} {
+		_, err := New(app, Props{Source: "../..", Settings: map[string]any{contextKey(c.name): c.value}})
+		if err == nil || !strings.Contains(err.Error(), c.want) {
+			t.Errorf("New with %s = %v, want an error with %q", c.name, err, c.want)
+		}
+	}
+}
