@@ -61,7 +61,8 @@ type Relay struct {
 	code  samCode
 }
 
-// New compiles the functions, and creates the relay's stack in an app or a stage.
+// New compiles the functions, and creates the relay's stack in an app or a stage. It compiles nothing if the CDK asks to
+// skip the bundling, as `cdk list` and `cdk destroy` do.
 //
 // It returns an error for unknown settings, and for those that contradict each other. If the CDK's command has
 // credentials, New also reads the deployed stack. What must stop a deployment but not `cdk destroy`, such as the loss of
@@ -93,10 +94,18 @@ func New(scope constructs.Construct, props Props) (*Relay, error) {
 	if _, isStage := scope.(awscdk.Stage); !isStage { // another scope of the stage may have this name in another region
 		folder += "." + *scope.Node().Addr()
 	}
-	if err := s.buildInto(folder, props.Source); err != nil {
+	stack := newEmptyStack(scope, props.StackProps, s)
+	if *stack.BundlingRequired() {
+		err = s.buildInto(folder, props.Source)
+	} else {
+		folder += ".unbuilt" // the other one may have the programs of an earlier run
+		err = s.leaveUnbuilt(stack, folder, props.Source)
+	}
+	if err != nil {
+		scope.Node().TryRemoveChild(&name)
 		return nil, err
 	}
-	r := newStack(scope, props.StackProps, s, built(folder, version))
+	r := fillStack(stack, s, built(folder, version))
 	for _, refusal := range s.refusals {
 		awscdk.Annotations_Of(r.Stack).AddError(&refusal)
 	}
@@ -123,6 +132,9 @@ func New(scope constructs.Construct, props Props) (*Relay, error) {
 // WriteSAMFiles adds the template and the code for `sam local` to the assembly. Call it after the app's Synth, and for
 // only one relay. Blindpost's samconfig.toml names these files.
 func (r *Relay) WriteSAMFiles() error {
+	if !*r.Stack.BundlingRequired() { // the files of an earlier synthesis keep working
+		return nil
+	}
 	if err := writeSAMFiles(*awscdk.Stage_Of(r.Stack).Outdir(), *r.Stack.TemplateFile(), r.code); err != nil {
 		return fmt.Errorf("failed to write the files for SAM: %w", err)
 	}
