@@ -36,8 +36,8 @@ type Props struct {
 	// resource of another stack, which must not depend on the relay.
 	Settings map[string]any
 
-	// Source is the folder of Blindpost's code, from which the functions are compiled. It must have the version of this
-	// package, and is only read.
+	// Source is the folder of Blindpost's code, from which the functions are compiled. It is only read. The default is the
+	// folder that your go.mod names. Set it only if you vendor your modules, and then to the version of this package.
 	Source string
 }
 
@@ -68,6 +68,12 @@ type Relay struct {
 // credentials, New also reads the deployed stack. What must stop a deployment but not `cdk destroy`, such as the loss of
 // the setting admitted, becomes an error annotation of the stack. Warnings go to standard error.
 func New(scope constructs.Construct, props Props) (*Relay, error) {
+	if props.Source == "" {
+		var err error
+		if props.Source, err = moduleFolder(); err != nil {
+			return nil, fmt.Errorf("Props.Source must be the folder of Blindpost's code, because %w", err)
+		}
+	}
 	if _, err := os.Stat(filepath.Join(props.Source, "functions", "connect")); err != nil {
 		return nil, fmt.Errorf("Props.Source must be the folder of Blindpost's code: %w", err)
 	}
@@ -88,6 +94,7 @@ func New(scope constructs.Construct, props Props) (*Relay, error) {
 		return nil, err
 	}
 	s.report()
+	s.outsideClone = !isWorkingFolder(props.Source)
 
 	// Two relays must not share this folder, because the CDK stages each path only once.
 	folder := filepath.Join(*stageOf(scope).Outdir(), "blindpost."+name)

@@ -144,7 +144,7 @@ func TestNewRefusesWrongProps(t *testing.T) {
 	newRelay(t, app, Props{})
 	const source = "../.."
 	for want, props := range map[string]Props{
-		"Props.Source must be":     {},
+		"Props.Source must be":     {Source: "testdata"},
 		"must begin with":          {Source: source, Settings: map[string]any{"edge": true}},
 		"there is no such setting": {Source: source, Settings: contextOf("edeg=true")},
 		"with commas":              {Source: source, Settings: map[string]any{"blindpost:admitted": []string{"aelos/harbour"}}},

@@ -20,7 +20,8 @@ type settings struct {
 	attestationRoots []byte // PEM, nil for none
 	omitBudget       bool   // the region has no budgets, so budget-email serves only the brake
 
-	inProps bool // the app gives settings in Props.Settings
+	inProps      bool // the app gives settings in Props.Settings
+	outsideClone bool // the app runs in a folder that lacks our Makefile
 
 	stated map[string]string // the context's values that are not empty
 	named  []string          // the settings that the context has, also those that are empty, and a logging role that is kept
