@@ -76,7 +76,6 @@ func TestControlFollowsACustomerWithinItsRoles(t *testing.T) {
 	}
 }
 
-// The command would take the erased id for a label, and erase the other customer.
 func TestARepeatedForgetSparesTheIDWithThatLabel(t *testing.T) {
 	h := openWith(t, false, inprocess.Options{})
 	h.control(wiring.Control, map[string]any{"do": "admit", "ids": []string{numberedID(2)}, "label": numberedID(1)})
