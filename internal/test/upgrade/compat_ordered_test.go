@@ -11,17 +11,7 @@ import (
 
 // ordered are the breaks of the newest release's user docs that this version makes on purpose. A release empties the
 // table. No row excuses a loss of stored data.
-var ordered = orderedBreaks{
-	{what: "default of access-log", step: "`access-log` now defaults to `false`"},
-	{what: "outputs UsageStep1 and UsageStep2", step: "`PairCommand`"},
-	{what: "infra/own.go", step: "`infra/own.go`"},
-	{what: "admin list under the viewer's policy", step: "`operator-policy.json`"},
-	{what: "a third column for admin admit -", step: "third column"},
-	{what: "admit --label of an id in admitted", step: "without `--label`"},
-	{what: "pair --replace with a typed yes and a silent phone", step: "types `y` into `pair --replace`"},
-	{what: "a paced notify", step: "`--queue=false`"},
-	{what: "a hidden page of the npm package", step: "cannot `sendLive`"},
-}
+var ordered = orderedBreaks{}
 
 type orderedBreaks []struct {
 	// what is the check's report, or its beginning up to a colon, such as "skald.Config.Store", "default of mailbox-cap"

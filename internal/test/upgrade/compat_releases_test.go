@@ -36,6 +36,7 @@ var releases = []release{
 	{"73c00dfd", "v0.15.0"},
 	{"5b178a58", "v0.16.0"},
 	{"b02bfc74", "v0.17.0"},
+	{"48c403a6", "v0.18.0"},
 }
 
 // release is a commit, and the heading of its section in the changelog.
