@@ -16,6 +16,7 @@ import (
 	"blindpost/shared/lambda/wiring"
 	"blindpost/shared/relay/admin"
 	"blindpost/shared/relay/limit"
+	"blindpost/shared/relay/quota"
 	"blindpost/shared/settings"
 	"blindpost/shared/table/dynamo"
 )
@@ -76,6 +77,17 @@ func (s *Stack) SweepFailures(ctx context.Context) (sweepwatch.Failures, error) 
 // Offenders reads the peers that were lately shut out, with one dynamodb:GetItem.
 func (s *Stack) Offenders(ctx context.Context) ([]limit.Offender, error) {
 	return limit.ListOffenders(ctx, s.table, time.Now())
+}
+
+// IgnoredQuotaRules returns the rules of `admin quota --set` that the functions do not apply, with at most one
+// dynamodb:GetItem.
+func (s *Stack) IgnoredQuotaRules(ctx context.Context) ([]string, error) {
+	core, err := s.app.Relay(ctx)
+	if err != nil || !core.Quotas.IgnoresStored() {
+		return nil, err
+	}
+	rules, err := core.Quotas.Load(ctx, core.Table)
+	return quota.SplitRules(rules), err
 }
 
 // Brake reads the state of the spending brake, with one dynamodb:GetItem.

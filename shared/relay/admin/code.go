@@ -51,6 +51,7 @@ func codeOf(err error) Code {
 	return CodeFailed
 }
 
+// codes has the errors that an operator can do something about.
 var codes = []struct {
 	err  error
 	code Code
@@ -58,4 +59,5 @@ var codes = []struct {
 	{ErrNobody, CodeUnknownID}, {core.ErrUnknown, CodeUnknownID}, {ErrMany, CodeAmbiguous},
 	{ErrNoPeer, CodeInvalid}, {ErrForm, CodeInvalid}, {ErrRuleFor, CodeInvalid}, {ErrLabel, CodeInvalid}, {quota.ErrRule, CodeInvalid},
 	{ErrNoReload, CodeNotApplicable}, {trail.ErrNotKept, CodeNotApplicable}, {core.ErrCannot, CodeNotApplicable},
+	{quota.ErrIgnored, CodeNotApplicable},
 }

@@ -33,14 +33,20 @@ type storedRules struct {
 type ruleLists [2][]core.QuotaRule
 
 func (qs *Quotas) rules(ctx context.Context) (ruleLists, error) {
-	configured := qs.env.Limits().Quota
-	if qs.shared && len(configured) > 0 && !qs.fresh(qs.stored.Load().read) {
+	if qs.IgnoresStored() {
+		return ruleLists{}, nil
+	}
+	if qs.shared && !qs.fresh(qs.stored.Load().read) {
 		if _, err := qs.Load(ctx, qs.env.Table); err != nil {
 			return ruleLists{}, err
 		}
 	}
-	return ruleLists{configured, qs.stored.Load().rules}, nil
+	return ruleLists{qs.env.Limits().Quota, qs.stored.Load().rules}, nil
 }
+
+// IgnoresStored reports whether the operator's rules have no effect. A table can have some nevertheless, if it has moved
+// from a server, or if the setting quota has been removed.
+func (qs *Quotas) IgnoresStored() bool { return qs.shared && len(qs.env.Limits().Quota) == 0 }
 
 // applyTo applies the rules with a label to q, and reports whether any rule has another label.
 func (lists ruleLists) applyTo(q *core.Quota, label string) (hasOthers bool) {
@@ -81,21 +87,24 @@ func (qs *Quotas) Load(ctx context.Context, from table.Table) (string, error) {
 // ErrRule says that a rule cannot be parsed.
 var ErrRule = errors.New("a quota must be " + settings.Quota.Want)
 
+// ErrIgnored says that a new rule would have no effect; see [Quotas.IgnoresStored].
+var ErrIgnored = errors.New("quotas are disabled in the functions: deploy them with the setting quota first; members=0 is enough")
+
 // Change adds a list of rules to those of the operator. A rule that ends with "=" deletes the earlier
 // one.
 func (qs *Quotas) Change(ctx context.Context, list string) error {
-	if qs.shared && len(qs.env.Limits().Quota) == 0 {
-		return errors.New("quotas are disabled in the functions: deploy them with the setting quota first; members=0 is enough")
-	}
 	err := qs.env.Rewrite(ctx, rulesKey, attrRules, time.Time{}, func(old string) (string, error) {
 		rules := SplitRules(old)
 		for _, rule := range SplitRules(list) {
 			rule = strings.TrimSpace(rule)
 			name := ruleName(rule)
 			rules = slices.DeleteFunc(rules, func(other string) bool { return ruleName(other) == name })
-			if rule == name {
+			switch {
+			case rule == name:
 				rule += "0"
-			} else {
+			case qs.IgnoresStored():
+				return "", ErrIgnored
+			default:
 				rules = append(rules, rule)
 			}
 			if _, ok := settings.ReadQuotaRule(rule); !ok {

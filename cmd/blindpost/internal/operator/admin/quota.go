@@ -13,6 +13,9 @@ import (
 
 // printQuotas prints the quota rules, or the usage and limits of one id if the command named one.
 func printQuotas(call adminCall, q admin.Quotas) error {
+	if call.stack != "" && len(q.Settings) == 0 && len(q.Operator) > 0 {
+		call.note("The functions ignore the rules from --set, because the stack lacks the setting quota. Deploy it with quota=members=0.")
+	}
 	if q.ID == "" {
 		return call.table(
 			[]string{"from the settings", cmp.Or(strings.Join(q.Settings, ", "), "none")},

@@ -98,6 +98,10 @@ func (x *examination) inspect(ctx context.Context) []check {
 	}
 	ofBrake.Name = checkNameBrake
 	note(ofBrake)
+	if ofRules, applies := x.checkQuotaRules(ctx); applies {
+		ofRules.Name = checkNameQuotaRules
+		note(ofRules)
+	}
 	return checks
 }
 

@@ -47,12 +47,15 @@ type deployed struct {
 	admitErr     func(id string) error // what Admit returns after it has written the admission
 	onExamine    func()                // runs at the start of each attempt
 	sweeper      sweeperFacts
+	ignoredRules []string
 	admin        *admin.Admin // nil if the credentials may not write
 }
 
 func (d *deployed) Brake(context.Context) (brake.State, error) { return d.brake, d.brakeErr }
 
 func (d *deployed) readSweeper(context.Context) sweeperFacts { return d.sweeper }
+
+func (d *deployed) ignoredQuotaRules(context.Context) ([]string, error) { return d.ignoredRules, nil }
 
 func (d *deployed) Admit(ctx context.Context, id, label string) error {
 	if d.admin == nil {

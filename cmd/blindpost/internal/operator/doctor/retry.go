@@ -13,7 +13,7 @@ import (
 // This file decides what Prove repeats, and what it keeps of an earlier attempt.
 
 // settledChecks fail for reasons that waiting does not change.
-var settledChecks = []string{"stack", "outputs", "dead letters", "quota", "alarms", "alarm topic", "clock"}
+var settledChecks = []string{"stack", "outputs", "dead letters", "quota", checkNameQuotaRules, "alarms", "alarm topic", "clock"}
 
 var (
 	// errTemporary is the cause of a check that a throttle, a timeout or an outage has kept from its result. Prove repeats it,

@@ -24,6 +24,7 @@ type deployment interface {
 	Brake(ctx context.Context) (brake.State, error)
 	readSweeper(ctx context.Context) sweeperFacts
 	chosenSettings(ctx context.Context) (chosenSettings, error)
+	ignoredQuotaRules(ctx context.Context) ([]string, error)
 	// Admit and Forget change the deployment. Prove calls them, and `doctor --aws` does not.
 	Admit(ctx context.Context, id, label string) error
 	Forget(ctx context.Context, id string) error
@@ -91,6 +92,15 @@ func (s *Stack) Brake(ctx context.Context) (brake.State, error) {
 	}
 	state, err := relay.Brake(ctx)
 	return state, awsstack.Failure("read the spending brake", err)
+}
+
+func (s *Stack) ignoredQuotaRules(ctx context.Context) ([]string, error) {
+	relay, err := s.open(ctx)
+	if err != nil {
+		return nil, err
+	}
+	rules, err := relay.IgnoredQuotaRules(ctx)
+	return rules, awsstack.Failure("read the quota rules", err)
 }
 
 // LastOffender describes the peer that was last shut out for sending what was refused, or returns "" if there is none.
