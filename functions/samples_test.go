@@ -9,6 +9,8 @@ import (
 	"testing"
 
 	"github.com/aws/aws-lambda-go/events"
+
+	"blindpost/shared/relay/admin/control"
 )
 
 // The sample events must look like real ones: they have the fields that identify their kind, and no
@@ -24,7 +26,7 @@ func TestSampleEvents(t *testing.T) {
 			t.Fatal(err)
 		}
 		var kind struct {
-			Version        string
+			Do, Version    string
 			Records        []json.RawMessage
 			DetailType     string                    `json:"detail-type"`
 			RequestContext struct{ RouteKey string } `json:"requestContext"`
@@ -35,6 +37,8 @@ func TestSampleEvents(t *testing.T) {
 		}
 		var event any
 		switch {
+		case kind.Do != "":
+			event = new(control.Request)
 		case kind.Version == "2.0":
 			event = new(events.APIGatewayV2HTTPRequest)
 		case kind.Records != nil:

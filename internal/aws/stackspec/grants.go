@@ -64,6 +64,10 @@ func Grants(function string, jobsQueue bool) []Grant {
 	)
 }
 
+// IsDeniedPushKey reports whether the role of a function is denied the partition of the private key for Web Push. Other
+// teams' programs call those functions, and neither sends a push.
+func IsDeniedPushKey(function string) bool { return function == "control" || function == "reader" }
+
 func handlerGrants(function string) []Grant {
 	useTable := Grant{[]string{
 		"dynamodb:GetItem", "dynamodb:Query",

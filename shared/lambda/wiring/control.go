@@ -20,5 +20,6 @@ func (a *App) handleControl(ctx context.Context, f Function, payload []byte) (co
 	if err != nil {
 		return control.Reply{}, admin.FailureOf(err)
 	}
-	return control.Handle(ctx, c.relay, payload, f == Control)
+	mayWrite := f == Control
+	return control.Handle(ctx, c.relay, payload, mayWrite)
 }

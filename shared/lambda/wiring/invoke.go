@@ -13,7 +13,7 @@ import (
 
 // This file has the entry point of every invocation, and tells the events of the different triggers apart.
 
-// Function names one of the four functions. Each is declared above its handler, in the file of its name.
+// Function names one of the functions. Each is declared above its handler, in the file of its name.
 type Function string
 
 // Invoke handles one event for the function f. It turns a panic into an error, because Lambda would

@@ -7,6 +7,7 @@ import (
 
 	awshttp "github.com/aws/aws-sdk-go-v2/aws/transport/http"
 	api "github.com/aws/aws-sdk-go-v2/service/apigatewaymanagementapi"
+	"github.com/aws/aws-sdk-go-v2/service/dynamodb"
 	"github.com/aws/aws-sdk-go-v2/service/secretsmanager"
 	awssns "github.com/aws/aws-sdk-go-v2/service/sns"
 	awssqs "github.com/aws/aws-sdk-go-v2/service/sqs"
@@ -14,6 +15,7 @@ import (
 	smithyhttp "github.com/aws/smithy-go/transport/http"
 
 	"blindpost/internal/aws/stackspec"
+	"blindpost/shared/push/webpush"
 	"blindpost/shared/settings"
 	"blindpost/shared/table"
 )
@@ -55,6 +57,8 @@ func (s *Stack) permissionFor(input any) Permission {
 		return Permission{"dynamodb:GetItem", stackspec.Table}
 	case table.Query:
 		return Permission{"dynamodb:Query", stackspec.Table}
+	case *dynamodb.ScanInput:
+		return Permission{"dynamodb:Scan", stackspec.Table}
 	case *awssqs.SendMessageInput:
 		return Permission{"sqs:SendMessage", s.queueAt(*in.QueueUrl)}
 	case *awssqs.ChangeMessageVisibilityBatchInput:
@@ -114,7 +118,28 @@ func (s *Stack) authorize(c Call) error {
 			return s.deny(fmt.Sprintf("functions/%s is not authorized to perform %v", c.Process.Function, need))
 		}
 	}
+	if stackspec.IsDeniedPushKey(string(c.Process.Function)) && slices.Contains(c.partitions(), webpush.KeyPartition) {
+		return s.deny(fmt.Sprintf("functions/%s is explicitly denied the key for Web Push", c.Process.Function))
+	}
 	return nil
+}
+
+// partitions returns what IAM knows as the dynamodb:LeadingKeys of a call.
+func (c Call) partitions() (all []string) {
+	switch in := c.Input.(type) {
+	case table.Key:
+		all = append(all, in.Partition)
+	case []table.Key:
+		for _, key := range in {
+			all = append(all, key.Partition)
+		}
+	case table.Query:
+		all = append(all, in.Partition)
+	}
+	for _, op := range c.Writes() {
+		all = append(all, op.Key.Partition)
+	}
+	return all
 }
 
 func (s *Stack) deny(message string) error {

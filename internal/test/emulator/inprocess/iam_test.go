@@ -2,12 +2,17 @@ package inprocess
 
 import (
 	"errors"
+	"slices"
 	"testing"
 
+	api "github.com/aws/aws-sdk-go-v2/service/apigatewaymanagementapi"
+	"github.com/aws/aws-sdk-go-v2/service/dynamodb"
 	awssns "github.com/aws/aws-sdk-go-v2/service/sns"
+	awssqs "github.com/aws/aws-sdk-go-v2/service/sqs"
 	"github.com/aws/smithy-go"
 
 	"blindpost/shared/lambda/wiring"
+	"blindpost/shared/push/webpush"
 	"blindpost/shared/table"
 )
 
@@ -48,6 +53,40 @@ func TestCallsNeedAGrant(t *testing.T) {
 		denied := refused && refusal.ErrorCode() == "AccessDeniedException" && len(s.Denied()) == 1
 		if (tt.granted && err != nil) || (!tt.granted && !denied) {
 			t.Errorf("%+v: the call returned %v, and Denied() = %q", tt, err, s.Denied())
+		}
+	}
+}
+
+func TestControlAndReaderAreConfined(t *testing.T) {
+	pushKey, other := table.Key{Partition: webpush.KeyPartition, Sort: "k"}, table.Key{Partition: "door", Sort: "skald/ab"}
+	write := func(action table.Action, key table.Key) table.Op { return table.Op{Action: action, Key: key} }
+	var writes []any
+	for action := range writeActions {
+		writes = append(writes, write(action, other))
+	}
+	reads := []any{other, []table.Key{other}, table.Query{Partition: other.Partition}}
+	forbidden := []any{
+		&dynamodb.ScanInput{}, pushKey, []table.Key{other, pushKey}, table.Query{Partition: pushKey.Partition},
+		write(table.Put, pushKey), write(table.Delete, pushKey), []table.Op{write(table.Put, other), write(table.Update, pushKey)},
+	}
+	s := start(t, Options{})
+	changes := append(writes, &awssqs.SendMessageInput{QueueUrl: &s.Ingress}, &api.DeleteConnectionInput{}, &api.PostToConnectionInput{})
+	for _, tt := range []struct {
+		function        wiring.Function
+		granted, denied []any
+	}{
+		{wiring.Control, slices.Concat(reads, changes), forbidden},
+		{wiring.Reader, reads, slices.Concat(changes, forbidden)},
+		{wiring.Message, []any{pushKey}, nil},
+	} {
+		c := clients{s.startProcess(tt.function)}
+		for i, input := range slices.Concat(tt.granted, tt.denied) {
+			hasRun, err := call(t.Context(), c, ServiceTable, input, func() (bool, error) { return true, nil })
+			refusal, refused := errors.AsType[smithy.APIError](err)
+			isDenied := refused && refusal.ErrorCode() == "AccessDeniedException"
+			if want := i >= len(tt.granted); isDenied != want || hasRun == want {
+				t.Errorf("%s with %#v = %v, want denied: %t", tt.function, input, err, want)
+			}
 		}
 	}
 }

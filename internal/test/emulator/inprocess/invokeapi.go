@@ -12,7 +12,6 @@ import (
 
 	"blindpost/shared/gateway/remote/invoke"
 	"blindpost/shared/lambda/wiring"
-	"blindpost/shared/relay/admin"
 )
 
 // Options.OnInvoke returns these errors for a failure of Lambda itself. The binary front sees any other as a function error.
@@ -53,28 +52,6 @@ func (a invokeAPI) Do(r *http.Request) (*http.Response, error) {
 	case <-r.Context().Done():
 		return nil, r.Context().Err()
 	}
-}
-
-// InvokePrefix begins the path of Lambda's Invoke.
-const InvokePrefix = "/2015-03-31/functions/"
-
-// ServeControl is Lambda's Invoke for the functions Control and Reader, so that any SDK can call them.
-func (s *Stack) ServeControl(w http.ResponseWriter, r *http.Request) {
-	f, ok := map[string]wiring.Function{"Control": wiring.Control, "Reader": wiring.Reader}[path.Base(path.Dir(r.URL.Path))]
-	payload, err := io.ReadAll(http.MaxBytesReader(w, r.Body, 6<<20))
-	if !ok || err != nil {
-		w.Header().Set("X-Amzn-Errortype", "ResourceNotFoundException")
-		http.Error(w, `{"message":"the function must be Control or Reader"}`, http.StatusNotFound)
-		return
-	}
-	out, err := s.invoke(&Invocation{Function: f, Trigger: Direct, Payload: payload})
-	if err != nil {
-		failure := admin.FailureOf(err)
-		w.Header().Set("X-Amz-Function-Error", "Unhandled")
-		out, _ = json.Marshal(map[string]any{"errorType": failure.Code, "errorMessage": failure.Text})
-	}
-	w.Header().Set("Content-Type", "application/json")
-	_, _ = w.Write(out)
 }
 
 // routeOf returns the route of an event of the binary front.

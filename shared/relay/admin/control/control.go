@@ -5,20 +5,15 @@
 package control
 
 import (
-	"bytes"
 	"context"
-	"encoding/json"
-	"errors"
-	"fmt"
-	"unicode/utf8"
+	"slices"
 
 	"golang.org/x/sync/errgroup"
 
+	"blindpost/internal/util/panics"
 	"blindpost/shared/relay"
 	"blindpost/shared/relay/admin"
 	"blindpost/shared/relay/core"
-	"blindpost/shared/settings"
-	"blindpost/shared/table"
 )
 
 // MaxIDs is the most ids of a request, and of a page.
@@ -27,16 +22,6 @@ const MaxIDs = 100
 // atOnce is how many ids are handled concurrently. All admissions share one partition of DynamoDB, and those of eight ids
 // stay below its limits.
 const atOnce = 8
-
-// Request asks for one operation.
-type Request struct {
-	Do    string   `json:"do"`
-	IDs   []string `json:"ids"`
-	Label string   `json:"label"` // with admit; "" keeps the label that an id has
-	// Prefix and After belong to list. Prefix can be the group of an event, and After is the Next of the last page.
-	Prefix string `json:"prefix"`
-	After  string `json:"after"`
-}
 
 // Reply has a result for each id, in their order: what `blindpost admin --json` prints, or a [Refusal].
 type Reply struct {
@@ -50,97 +35,101 @@ type Refusal struct {
 	admin.Failure
 }
 
+// operation is what a request does to each of its ids.
 type operation struct {
-	run    func(context.Context, *admin.Admin, admin.Request) (any, error)
+	run    runner
 	maxIDs int
 	writes bool
 }
 
-func method[T any](run func(*admin.Admin, context.Context, admin.Request) (T, error)) func(context.Context, *admin.Admin, admin.Request) (any, error) {
+type runner func(context.Context, *admin.Admin, admin.Request) (any, error)
+
+func method[T any](run func(*admin.Admin, context.Context, admin.Request) (T, error)) runner {
 	return func(ctx context.Context, a *admin.Admin, r admin.Request) (any, error) { return run(a, ctx, r) }
 }
 
 var operations = map[string]operation{
-	"admit":   {method((*admin.Admin).Admit), MaxIDs, true},
-	"suspend": {method((*admin.Admin).Suspend), MaxIDs, true},
-	"resume":  {method((*admin.Admin).Resume), MaxIDs, true},
-	"forget":  {method((*admin.Admin).ForgetAndTell), 1, true}, // for each id it reads an item of every group
-	"show":    {method((*admin.Admin).Show), MaxIDs, false},
-	"list":    {method((*admin.Admin).Show), 0, false},
+	"admit":   {run: method((*admin.Admin).Admit), maxIDs: MaxIDs, writes: true},
+	"suspend": {run: method((*admin.Admin).Suspend), maxIDs: MaxIDs, writes: true},
+	"resume":  {run: method((*admin.Admin).Resume), maxIDs: MaxIDs, writes: true},
+	"forget":  {run: method((*admin.Admin).ForgetAndTell), maxIDs: 1, writes: true}, // for each id it reads an item of every group
+	"show":    {run: method((*admin.Admin).Show), maxIDs: MaxIDs},
+	"list":    {run: method((*admin.Admin).Show)},
 }
 
 // Handle answers a request in JSON. Its error is an [admin.Failure].
-func Handle(ctx context.Context, r *relay.Relay, payload []byte, mayWrite bool) (Reply, error) {
-	q, op, err := parse(payload, mayWrite)
+func Handle(ctx context.Context, r *relay.Relay, payload []byte, mayWrite bool) (reply Reply, _ error) {
+	q, err := parse(payload, mayWrite)
 	if err != nil {
 		return Reply{}, err
 	}
-	var reply Reply
-	if q.Do == "list" {
-		q.IDs, reply.Next, err = r.Admission.Page(ctx, settings.NormalizeID(q.Prefix), q.After, MaxIDs)
-		if errors.Is(err, table.ErrInvalid) {
-			err = invalid("prefix and after must be beginnings of ids")
-		}
-		if err != nil {
-			return Reply{}, admin.FailureOf(err)
-		}
-	}
 	a := admin.New(admin.Options{Core: r, WholeIDs: true})
-	reply.Results = make([]any, len(q.IDs))
-	var all errgroup.Group // without a context, because one id's failure must not interrupt the writes of another
-	all.SetLimit(atOnce)
-	for i, id := range q.IDs {
-		all.Go(func() error {
-			// As with a list of ids, an admission outlasts the setting admitted.
-			result, err := op.run(ctx, a, admin.Request{ID: id, Label: q.Label, ForGood: true})
-			switch {
-			case err == nil && op.writes:
-				r.Log.InfoContext(ctx, "ran an admin command", "act", q.Do, "group", core.ShortGroup(id))
-			case err != nil && admin.FailureOf(err).Code == admin.CodeFailed:
-				return err
-			case err != nil:
-				result = Refusal{settings.NormalizeID(id), admin.FailureOf(err)}
-			}
-			reply.Results[i] = result
-			return nil
-		})
+	if q.Do == "list" {
+		reply, err = list(ctx, a, q)
+	} else {
+		reply.Results, err = runAll(ctx, a, q)
 	}
-	if err := all.Wait(); err != nil {
+	if err != nil {
 		return Reply{}, admin.FailureOf(err)
 	}
 	return reply, nil
 }
 
-// parse checks the whole request, so that an invalid one changes nothing. Its errors are logged, so they quote no id.
-func parse(payload []byte, mayWrite bool) (q Request, op operation, _ error) {
-	decoder := json.NewDecoder(bytes.NewReader(payload))
-	decoder.DisallowUnknownFields() // a misspelt label would put a customer on the wrong plan
-	if decoder.Decode(&q) != nil {
-		return q, op, invalid("the request must be a JSON object with no keys but do, ids, label, prefix and after; ids is an array")
-	}
-	op, ok := operations[q.Do]
-	switch {
-	case !ok:
-		return q, op, invalid("do must be admit, suspend, resume, forget, show or list")
-	case op.writes && !mayWrite:
-		return q, op, invalid("this function only reads, so do must be show or list")
-	case len(q.IDs) > op.maxIDs:
-		return q, op, invalid("the number of ids for %s must be at most %d", q.Do, op.maxIDs)
-	case q.IDs == nil && q.Do != "list":
-		return q, op, invalid("%s needs ids", q.Do)
-	case q.Label != "" && q.Do != "admit", q.Prefix+q.After != "" && q.Do != "list":
-		return q, op, invalid("label is only for admit, and prefix and after are only for list")
-	case utf8.RuneCountInString(q.Label) > admin.MaxLabel:
-		return q, op, admin.FailureOf(admin.ErrLabel)
-	}
-	for i, id := range q.IDs {
-		if !settings.IsID(settings.NormalizeID(id)) {
-			return q, op, invalid("ids[%d] must be a whole id, such as skald/ and 64 hexadecimal digits", i)
+// list shows a page of the admitted ids.
+func list(ctx context.Context, a *admin.Admin, q Request) (reply Reply, err error) {
+	for _, d := range a.Core.Protocols.AllOperated() {
+		if q.Prefix == "" && core.AdmitsAnybody(d.Name(), a.Core.Limits().Admission.ModeOf(d.Name())) {
+			return Reply{}, admin.Failure{
+				Text: "admission is open for " + d.Name() + ", so the list would lack all who have come in without being admitted; " +
+					"set admission to ask and admit them, or use show",
+				Code: admin.CodeNotApplicable,
+			}
 		}
 	}
-	return q, op, nil
+	q.IDs, reply.Next, err = a.Core.Admission.Page(ctx, q.Prefix, q.After, MaxIDs)
+	if err != nil {
+		return Reply{}, err
+	}
+	results, err := runAll(ctx, a, q)
+	reply.Results = slices.DeleteFunc(results, func(result any) bool {
+		refusal, _ := result.(Refusal)
+		return refusal.Code == admin.CodeUnknownID // it was erased after the page had been read
+	})
+	return reply, err
 }
 
-func invalid(format string, args ...any) error {
-	return admin.Failure{Text: fmt.Sprintf(format, args...), Code: admin.CodeInvalid}
+// runAll returns the result for each id of a request.
+func runAll(ctx context.Context, a *admin.Admin, q Request) ([]any, error) {
+	results := make([]any, len(q.IDs))
+	var all errgroup.Group // without a context, because one id's failure must not interrupt the writes of another
+	all.SetLimit(atOnce)
+	for i, id := range q.IDs {
+		all.Go(func() (err error) {
+			defer panics.Recover(&err, func(v any) { panics.Log(ctx, a.Core.Log, "admin operation panicked", v, "act", q.Do) })
+			results[i], err = runOne(ctx, a, q, id)
+			return err
+		})
+	}
+	return results, all.Wait()
+}
+
+// runOne returns an error only if the request is worth repeating. Any other failure is the id's result.
+func runOne(ctx context.Context, a *admin.Admin, q Request, id string) (any, error) {
+	op := operations[q.Do]
+	// As with a list of ids, an admission outlasts the setting admitted.
+	result, err := op.run(ctx, a, admin.Request{ID: id, Label: q.Label, ForGood: true})
+	if err == nil {
+		if op.writes {
+			a.Core.Log.InfoContext(ctx, "ran an admin command", "act", q.Do, "group", core.ShortGroup(id))
+		}
+		return result, nil
+	}
+	failure := admin.FailureOf(err)
+	switch failure.Code {
+	case admin.CodeFailed:
+		return nil, err
+	case admin.CodeUnknownID:
+		failure.Text = "the relay has nothing under this id" // the command's text advises labels and prefixes
+	}
+	return Refusal{ID: id, Failure: failure}, nil
 }
