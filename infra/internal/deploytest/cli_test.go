@@ -30,7 +30,7 @@ func withAWSCLI(t *testing.T, e *emulator) {
 
 	checks := readSection(t, awsPage, "Check a new account")
 	operator.paste(checks.block("get-account-settings")).Ends(0).Prints(`^\d+\n$`)
-	run(0, "deploy", "--set", "web-push-hosts="+p.pushes.Host).Shows(allIsWell)
+	run(0, "deploy", "--set", "web-push-hosts="+p.pushes.Host, "--set", "control=true").Shows(allIsWell)
 	if role := e.loggingRole(t); role != "" {
 		t.Errorf("a default stack has set the region's logging role to %s", role)
 	}
@@ -52,9 +52,11 @@ func withAWSCLI(t *testing.T, e *emulator) {
 	wantSilent(t, operator.paste(enable))
 	run(0, "status").Lacks("its schedule is disabled")
 
-	restart := operator.stopFunctions()
+	restart := operator.stopFunctions(5)
 	e.wantStopped(t, outputs)
 	restart()
+	service := admitThroughControl(t, e, outputs["ControlFunction"])
+	e.wantControlRolesConfined(t, outputs)
 	run(0, "verify").Shows("dead letters, quota", allIsWell).Lacks("warning")
 
 	restoreTable(t, e, operator, administrator, outputs["TableName"])
@@ -71,7 +73,7 @@ func withAWSCLI(t *testing.T, e *emulator) {
 	must(t, err)
 	operator.protectKeptTable(e, outputs["TableName"])
 
-	wantAllBlocksRun(t, operatorPages(t), operator, administrator)
+	wantAllBlocksRun(t, operatorPages(t), operator, administrator, service)
 }
 
 // readLogs reads the log of each function that the section names.
@@ -132,11 +134,11 @@ func restoreTable(t *testing.T, e *emulator, operator, administrator *shell, tab
 	}
 }
 
-// wantStopped checks that Lambda refuses to run each of a stack's functions.
+// wantStopped checks that Lambda refuses to run each of a stack's functions that can write.
 func (e *emulator) wantStopped(t *testing.T, outputs map[string]string) {
 	t.Helper()
 	client := lambda.NewFromConfig(e.config, func(o *lambda.Options) { o.Retryer = aws.NopRetryer{} })
-	for _, output := range []string{"ConnectFunction", "MessageFunction", "DisconnectFunction", "SweeperFunction"} {
+	for _, output := range []string{"ConnectFunction", "MessageFunction", "DisconnectFunction", "SweeperFunction", "ControlFunction"} {
 		_, err := client.Invoke(t.Context(), &lambda.InvokeInput{FunctionName: aws.String(outputs[output])})
 		if !awsstack.HasCode(err, "TooManyRequestsException") {
 			t.Errorf("Invoke of the stopped %s = %v, want TooManyRequestsException", output, err)

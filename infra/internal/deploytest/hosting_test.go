@@ -3,8 +3,13 @@
 package deploytest
 
 import (
+	"encoding/json"
+	"errors"
+	"net/url"
 	"os"
+	"path"
 	"path/filepath"
+	"reflect"
 	"strings"
 	"testing"
 
@@ -12,6 +17,8 @@ import (
 	"github.com/aws/aws-sdk-go-v2/credentials"
 	"github.com/aws/aws-sdk-go-v2/service/dynamodb"
 	"github.com/aws/aws-sdk-go-v2/service/dynamodb/types"
+	"github.com/aws/aws-sdk-go-v2/service/iam"
+	"github.com/aws/aws-sdk-go-v2/service/lambda"
 
 	"blindpost/internal/aws/awsstack"
 	"blindpost/internal/test/harness"
@@ -40,8 +47,8 @@ func hostCustomers(t *testing.T, e *emulator, stack string) {
 	const admin = "blindpost admin --aws Blindpost "
 	pair := []string{"pair", "--relay", outputs["ApiUrl"], "--app-url", "https://app.example.org/"}
 
-	enrol := readSection(t, hostingPage, "Enrol and cut off")
-	service(enrol.block("admit"), "").Ends(0, pro+": done", plain+": done").Lacks("AccessDenied")
+	enrol := readSection(t, hostingPage, "Enrol and cut off from a shell")
+	service(enrol.block("admit"), "").Ends(0, pro+`: done, with the label "pro"`, plain+": done").Lacks("AccessDenied")
 	connected.start(pair...).Expect(harness.LinkPattern)
 	service(admin+"show ID", pro).Ends(0, "connected for")
 
@@ -66,11 +73,66 @@ func hostCustomers(t *testing.T, e *emulator, stack string) {
 	support(readSection(t, hostingPage, "What support can see").block("show"), pro).Ends(0, "(pro)").Lacks("AccessDenied")
 }
 
+// admitThroughControl runs the page's call of the API, as a service that may only invoke that function.
+func admitThroughControl(t *testing.T, e *emulator, function string) *shell {
+	arn := "arn:aws:lambda:" + e.config.Region + ":" + account + ":function:" + function
+	policy := object{"Version": "2012-10-17", "Statement": []object{{"Effect": "Allow", "Action": "lambda:InvokeFunction", "Resource": arn}}}
+	service := newShell(t, e, e.newUser(t, "sign-up", encode(t, policy)))
+	service.folder = t.TempDir()
+	steps := readSection(t, hostingPage, "Call the API")
+	id := `"skald/` + strings.Repeat("3fa9c2d1", 8) + `"`
+	service.paste(steps.block("lambda invoke"), "FUNCTION", function, `"ID"`, id).Ends(0).Lacks("FunctionError")
+
+	written, err := os.ReadFile(filepath.Join(service.folder, "reply.json"))
+	must(t, err)
+	shown := strings.ReplaceAll(steps.find(`(\{"results":.*)`), `"ID"`, id)
+	var got, want object
+	must(t, errors.Join(json.Unmarshal(written, &got), json.Unmarshal([]byte(shown), &want)))
+	if !reflect.DeepEqual(got, want) {
+		t.Errorf("the reply is %s, and the page shows %s", written, shown)
+	}
+	return service
+}
+
+// wantControlRolesConfined gives users the deployed policies of Control and Reader, and tries what those must not do.
+func (e *emulator) wantControlRolesConfined(t *testing.T, outputs map[string]string) {
+	ctx := t.Context()
+	table := outputs["TableName"]
+	key := map[string]types.AttributeValue{"pk": &types.AttributeValueMemberS{Value: "door"}, "sk": &types.AttributeValueMemberS{Value: "none"}}
+	for name, mayWrite := range map[string]bool{"Control": true, "Reader": false} {
+		function, err := lambda.NewFromConfig(e.config).GetFunctionConfiguration(ctx, &lambda.GetFunctionConfigurationInput{FunctionName: new(outputs[name+"Function"])})
+		must(t, err)
+		role, err := iam.NewFromConfig(e.config).GetRolePolicy(ctx, &iam.GetRolePolicyInput{RoleName: new(path.Base(*function.Role)), PolicyName: new("permissions")})
+		must(t, err)
+		policy, err := url.PathUnescape(*role.PolicyDocument)
+		must(t, err)
+		user := e.newUser(t, "as-"+name, policy)
+		e.wantKeyOutOfReach(t, user, table)
+
+		client := e.tableClient(user)
+		_, err = client.GetItem(ctx, &dynamodb.GetItemInput{TableName: &table, Key: key})
+		must(t, err)
+		errs := map[string]error{}
+		_, errs["PutItem"] = client.PutItem(ctx, &dynamodb.PutItemInput{TableName: &table, Item: key})
+		_, errs["UpdateItem"] = client.UpdateItem(ctx, &dynamodb.UpdateItemInput{TableName: &table, Key: key})
+		_, errs["DeleteItem"] = client.DeleteItem(ctx, &dynamodb.DeleteItemInput{TableName: &table, Key: key})
+		for call, err := range errs {
+			if awsstack.HasCode(err, "AccessDeniedException") == mayWrite {
+				t.Errorf("%s with the policy of %s = %v, want it allowed: %t", call, name, err, mayWrite)
+			}
+		}
+	}
+}
+
+func (e *emulator) tableClient(as aws.Credentials) *dynamodb.Client {
+	return dynamodb.NewFromConfig(e.config, func(o *dynamodb.Options) { o.Credentials = credentials.StaticCredentialsProvider{Value: as} })
+}
+
 // wantKeyOutOfReach checks that credentials can neither read nor replace the private key for Web Push.
 func (e *emulator) wantKeyOutOfReach(t *testing.T, as aws.Credentials, table string) {
 	t.Helper()
 	ctx := t.Context()
-	client := dynamodb.NewFromConfig(e.config, func(o *dynamodb.Options) { o.Credentials = credentials.StaticCredentialsProvider{Value: as} })
+	client := e.tableClient(as)
 	partition := &types.AttributeValueMemberS{Value: webpush.KeyPartition}
 	key := map[string]types.AttributeValue{"pk": partition, "sk": &types.AttributeValueMemberS{Value: "k"}}
 	errs := map[string]error{}

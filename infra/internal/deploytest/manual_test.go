@@ -96,14 +96,15 @@ func wantAllBlocksRun(t *testing.T, pages []string, shells ...*shell) {
 	}
 }
 
-// stopFunctions stops the functions of the stack Blindpost, until the returned function is called.
-func (s *shell) stopFunctions() (restart func()) {
+// stopFunctions stops the functions of the stack Blindpost, until the returned function is called. That many must
+// answer.
+func (s *shell) stopFunctions(want int) (restart func()) {
 	s.t.Helper()
 	steps := readSection(s.t, changesPage, "Stop and start the functions")
 	stopped := s.paste(steps.block("put-function-concurrency")).Ends(0)
 	answer := steps.find("answers with `(.+?)`")
-	if n := strings.Count(stopped.Output.String(), answer); n != 4 {
-		s.t.Errorf("%d functions have answered with %s, want 4: %v", n, answer, stopped)
+	if n := strings.Count(stopped.Output.String(), answer); n != want {
+		s.t.Errorf("%d functions have answered with %s, want %d: %v", n, answer, want, stopped)
 	}
 	return func() {
 		s.t.Helper()

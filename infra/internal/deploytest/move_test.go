@@ -52,7 +52,7 @@ func moveFromServer(t *testing.T, e *emulator) {
 	c.run(1, migrate...).Shows("the target has data of its own", "an admission of skald/3fa9c2d1")
 	c.run(0, "admin", "--aws", stack, "forget", other, "--yes")
 
-	restart := newShell(t, e, operator).stopFunctions()
+	restart := newShell(t, e, operator).stopFunctions(4)
 	c.run(0, migrate...).Shows("Both sides have the same")
 	restart()
 	name.pointAtStack(t, outputs["ApiUrl"])
