@@ -175,13 +175,17 @@ func buildApp(o AppOptions) (all map[string][]byte, policy string, err error) {
 		return nil, "", err
 	}
 	for mark, icon := range map[string]string{"{{icon}}": "icon-192.png", "{{badge}}": "badge.png"} {
-		all[workerModule] = bytes.ReplaceAll(all[workerModule], []byte(mark), []byte("data:image/png;base64,"+base64.StdEncoding.EncodeToString(all[icon])))
+		all[workerModule] = bytes.ReplaceAll(all[workerModule], []byte(mark), []byte(dataURL("image/png", all[icon])))
 	}
-	fill := strings.NewReplacer("{{policy}}", policy, "{{relay}}", html.EscapeString(o.Relay))
+	fill := strings.NewReplacer("{{policy}}", policy, "{{relay}}", html.EscapeString(o.Relay), "{{logo}}", dataURL("image/svg+xml", all["icon.svg"]))
 	all["index.html"] = []byte(fill.Replace(string(all["index.html"])))
 	release, err := addRelease(all)
 	all["index.html"] = bytes.ReplaceAll(all["index.html"], []byte("{{release}}"), []byte(release))
 	return all, policy, err
+}
+
+func dataURL(mediaType string, content []byte) string {
+	return "data:" + mediaType + ";base64," + base64.StdEncoding.EncodeToString(content)
 }
 
 // addRelease puts the linked modules and the styles into a folder whose name is a hash of those files and

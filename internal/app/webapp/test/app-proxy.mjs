@@ -25,13 +25,15 @@ export async function listen(t, handler) {
  * @param {TestContext} t
  * @param {{host: string}} relay Its host may change.
  * @param {(path: string, body: string) => string} [edit] Changes the body of a response.
+ * @param {(path: string) => Promise<boolean>} [admit] A request that it refuses gets the status 503.
  */
-export async function proxy(t, relay, edit = (_, body) => body) {
+export async function proxy(t, relay, edit = (_, body) => body, admit = async () => true) {
   const target = () => ({ host: "127.0.0.1", port: relay.host.split(":")[1], ca: tls.cert }), requested = [];
   const strip = (url) => (url.startsWith("/relay/") ? url.slice("/relay".length) : "/outside");
   const { server, host } = await listen(t, async ({ url, method }, response) => {
     const path = strip(url);
     requested.push(path);
+    if (!await admit(path)) return response.writeHead(503).end();
     try {
       const [answer] = await once(request({ ...target(), method, path }).end(), "response"), body = edit(path, await text(answer));
       delete answer.headers["content-length"];

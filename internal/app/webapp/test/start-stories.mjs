@@ -45,6 +45,33 @@ export async function offline(t, { phone, service }) {
   await tab.page.close();
 }
 
+/** A new AWS account may run only five functions at a time, and refuses a request for which none is free. */
+export async function fiveAtOnce(t, { phone }) {
+  const refused = [];
+  let running = 0;
+  const { host } = await proxy(t, await startRelay(t), undefined, async (path) => {
+    if (running === 5) {
+      refused.push(path);
+      return false;
+    }
+    running++;
+    await pause(1000); // a cold start
+    running--;
+    return true;
+  });
+  const tab = await phone.open(`https://${host}/relay/app/`);
+  assert.deepEqual(refused, []);
+  await tab.ready("#paste button");
+  const { hasLogo, marksDiff } = await tab.page.evaluate(() => {
+    const diff = document.body.appendChild(Object.assign(document.createElement("div"), { className: "diff" }));
+    return { hasLogo: document.getElementById("logo").naturalWidth > 0, marksDiff: getComputedStyle(diff).getPropertyValue("--added") !== "" };
+  });
+  assert.deepEqual({ hasLogo, marksDiff }, { hasLogo: true, marksDiff: true });
+  await until(() => tab.page.evaluate(isCached), Boolean);
+  assert.deepEqual(refused, []);
+  await tab.close();
+}
+
 /** Runs in the page. The modules of every release are also served outside its folder. */
 export const readRecords = async () => {
   // Releases up to v0.5.0 have the module at the second address.

@@ -3,6 +3,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setImmediate as turn } from "node:timers/promises";
+import { AppCache } from "../page/app/platform/cache.js";
+import { APP_URL } from "../page/app/platform/store.js";
 import { Upgrade } from "../page/app/platform/upgrade.js";
 import { replaceGlobals } from "./fakes.mjs";
 
@@ -69,4 +71,22 @@ test("a computer that needs more makes it look at once, but not with each list",
     await page.after(5);
   }
   assert.equal(page.looks, 2);
+});
+
+test("the worker fetches four files of a release at a time, and stores the page last", async (t) => {
+  const files = Array.from({ length: 9 }, (_, i) => `${APP_URL}${i}.js`);
+  const html = files.map((url) => `<meta name="boot" content="${url.slice(APP_URL.length)}">`).join("");
+  const stored = [];
+  const running = { now: 0, most: 0 };
+  replaceGlobals(t, {
+    caches: { match: async () => undefined, open: async () => ({ put: async (url) => stored.push(url), keys: async () => [] }) },
+    async fetch() {
+      running.most = Math.max(running.most, ++running.now);
+      await turn();
+      running.now--;
+      return new Response("");
+    },
+  });
+  await new AppCache().refresh(Promise.resolve(new Response(html)));
+  assert.deepEqual([running.most, stored], [4, [...files, APP_URL]]);
 });

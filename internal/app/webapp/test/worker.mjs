@@ -10,7 +10,7 @@ import { notificationPictures, requestPictures, slowLink, undecodedPicture } fro
 import { pushService } from "./push-service.mjs";
 import { fillOldRecord } from "./record-scenario.mjs";
 import { afterTwentyRequests } from "./sound-scenarios.mjs";
-import { cachedUpgrade, offline, roundTrips, upgradeAfterIntroduction, upgradeAtTap, upgradeFrom, upgradeInMemory } from "./start-stories.mjs";
+import { cachedUpgrade, fiveAtOnce, offline, roundTrips, upgradeAfterIntroduction, upgradeAtTap, upgradeFrom, upgradeInMemory } from "./start-stories.mjs";
 
 const STORIES = {
   chromium: {
@@ -25,6 +25,7 @@ const STORIES = {
     "a request with a photo can be approved at 56 kbit/s": slowLink,
     "a picture that cannot be decoded gets no yes": undecodedPicture,
     "the app starts without a network": offline,
+    "a first visit needs no more than five functions at a time": fiveAtOnce,
     "a browser with Declarative Web Push gets that form": declarative,
     "a record of 5df036dc opens whole": upgradeFrom("5df036dc"),
     "a record of b1686414 opens whole": upgradeFrom("b1686414"),

@@ -3,6 +3,9 @@
 
 import { APP_URL, STORE_NAME } from "./store.js";
 
+/** A new AWS account may run only five functions at a time, and the page's connection needs one. */
+const MAX_FETCHES = 4;
+
 /** @type {(html: string) => string | undefined} The address of a page's first module, which names its release. */
 const bootOf = (html) => html.match(/<meta name="boot" content="([^"]+)"/)?.[1];
 
@@ -30,6 +33,17 @@ async function keep(cache, url) {
   // Some hosts answer with their front page for a file that they lack.
   if (!response.ok || response.headers.get("Content-Type")?.startsWith("text/html")) throw new Error("a file of the release is missing");
   await cache.put(url, response);
+}
+
+/**
+ * @param {Cache} cache
+ * @param {string[]} urls
+ */
+async function keepAll(cache, urls) {
+  const queue = urls.values();
+  await Promise.all(Array.from({ length: MAX_FETCHES }, async () => {
+    for (const url of queue) await keep(cache, url);
+  }));
 }
 
 export class AppCache {
@@ -90,7 +104,7 @@ export class AppCache {
     if (!response.ok || !bootOf(html)) return;
 
     const before = await (await cached(APP_URL))?.text() ?? "";
-    await Promise.all(filesOf(html).map((url) => keep(cache, url)));
+    await keepAll(cache, filesOf(html));
     await cache.put(APP_URL, response);
     // A page of the release before may still be loading its files.
     const needed = [APP_URL, ...filesOf(html), ...filesOf(before)];
