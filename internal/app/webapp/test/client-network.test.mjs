@@ -137,7 +137,7 @@ const refuseDials = (code, words) => FakeSocket.install((socket) => queueMicrota
 for (const [name, code, words, text, message] of [
   ["a suspension", "rate_limited", SUSPENDED, SUSPENDED, `The pairing failed (rate_limited: ${SUSPENDED}).`],
   ["no text", "rate_limited", undefined, "", "The pairing failed (rate_limited). The relay may accept it in a minute."],
-  ["a used code", "pairing_closed", "no window", "no window", /^This pairing code is used up/],
+  ["a used code", "pairing_closed", "no window", "no window", /^This pairing code is used up.* Ask the agent for a new one\.$/],
   ["control characters", "bad_request", "a\x1b[2J\n\u202eb", "a\uFFFD[2J\uFFFD\uFFFDb", /bad_request: a\uFFFD/],
   ["invalid UTF-8", "bad_request", Uint8Array.of(97, 255), "a\uFFFD", /bad_request: a/],
   ["a long text", "bad_request", `a${"😀".repeat(5000)}`, `a${"😀".repeat(199)}`, /😀\)\.$/u],

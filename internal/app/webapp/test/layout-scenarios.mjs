@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { EDIT, hook } from "./agent-hook.mjs";
-import { paired } from "./app-rig.mjs";
+import { computer, paired } from "./app-rig.mjs";
 
 const PHONE = { width: 390, height: 780 };
 
@@ -195,5 +195,33 @@ export async function largeUrgentBar(t, stage) {
   await tab.openRequest("Ready?");
   await tab.inspect("large-urgent-request");
   assert.ok((await boxOf(tab, "#urgent-details")).bottom <= (await boxOf(tab, "#bar")).bottom, "the bar has room for both lines");
+  await tab.close();
+}
+
+export async function longNames(t, stage) {
+  const { laptop, tab } = await paired(t, stage);
+  const sources = [1, 2].map((n) => `nightly-backup-of-the-production-database-in-eu-west-${n}`);
+  for (const source of sources) await laptop.run("notify", "--source", source, "Done").status();
+  await tab.shows("#unread", "2 new");
+  await tab.inspect("long-names");
+  const whole = await tab.page.$$eval(".source .name", (names) => names.filter((e) => e.scrollWidth <= e.clientWidth).map((e) => e.textContent));
+  assert.deepEqual(whole.sort(), sources);
+  await tab.close();
+}
+
+export async function digitsAboveRequests(t, stage) {
+  const { laptop, relay, tab } = await paired(t, stage);
+  for (let i = 0; i < 9; i++) laptop.run("ask", `Run job ${i}?`);
+  await tab.shows("#count", "9 waiting");
+  // The first attempt stays unfinished.
+  for (const name of ["nas", "desk"]) {
+    const pairing = await computer(t, relay.url, name).invite();
+    await tab.page.goto(pairing.link);
+    await tab.press("#pair");
+    const digits = await pairing.says(/\d{5}(?: \d{5}){5}/);
+    await tab.shows(".pending .digits", digits);
+    assert.deepEqual([(await tab.texts(".pending .digits"))[0].trim(), await tab.inReach(".pending .digits")], [digits, true]);
+  }
+  await tab.inspect("digits-with-requests");
   await tab.close();
 }

@@ -5,13 +5,14 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { EDIT, hook } from "./agent-hook.mjs";
 import { computer, paired, pairScripted, startPhone, startRelay, tls } from "./app-rig.mjs";
-import { diffLayout, largeUrgentBar, offlineBanner, rightToLeft, wideScreen, wrappedCommand } from "./layout-scenarios.mjs";
+import { diffLayout, digitsAboveRequests, largeUrgentBar, longNames, offlineBanner, rightToLeft, wideScreen, wrappedCommand } from "./layout-scenarios.mjs";
 import { network } from "./network.mjs";
+import { lateAnswer, unsentAnswer } from "./outage-scenarios.mjs";
 import { pushService } from "./push-service.mjs";
 import { doubleTap, steadyTaps, wholeTitleFirst } from "./reading-scenarios.mjs";
 import { until } from "./rig.mjs";
 import { noYesWithoutTitle, titlesBesideYes } from "./screens-property.mjs";
-import { calmTrial, trialCommand } from "./trial-scenario.mjs";
+import { calmTrial, removalInTrial, trialAfterRemoval, trialCommand } from "./trial-scenario.mjs";
 import { pastedAnswer, reasonAboveKeyboard, spacesAndLength, typedAnswer, typedReason, writtenForm } from "./typed-text-scenarios.mjs";
 import { fillWeek } from "./week.mjs";
 import { pairedWith, ringsWhenLocked } from "./worker-rig.mjs";
@@ -187,6 +188,8 @@ async function drafts(t, stage) {
   assert.equal((await tab.texts(".missing")).length, 2);
   await tab.page.type(".request textarea", "SQLite");
   assert.equal((await tab.texts(".missing")).length, 1, "an answered question still needs an answer");
+  await tab.page.$eval(".request textarea", (box) => box.select());
+  await tab.page.keyboard.press("Backspace");
   await tab.press(".pick + .pick input");
   await tab.page.type("fieldset + fieldset textarea", "Iceland");
   await tab.page.reload();
@@ -264,28 +267,50 @@ async function buriedUrgent(t, stage) {
   await tab.close();
 }
 
-async function unsentAnswer(t, { phone, service }) {
-  const net = await network(t, await startRelay(t, "--web-push-hosts", service.host));
-  const { laptop, tab } = await pairedWith(t, phone, net, "laptop");
-  const ask = laptop.run("ask", "Before the outage?");
-  await tab.openRequest("Before the outage?");
-  await until(() => tab.page.evaluate(async () => Boolean(await caches.match(location.pathname))), Boolean);
-  net.set("refusing");
-  await tab.shows("#unreachable", "cannot be reached");
-  await tab.press(".yes");
-  await tab.shows("#outcome-label", "Sending…");
-  assert.ok(await tab.page.$("#outcome-symbol .icon-clock"), "an answer that has not left has no tick");
-  await tab.inspect("sending");
+async function sourceRead(t, stage) {
+  const { relay, tab } = await paired(t, stage);
+  await tab.openSettings();
+  await tab.press("#to-add");
+  const nas = await pairScripted(t, tab, relay.url, "nas");
+  const flood = Array.from({ length: 80 }, (_, i) => ({ source: "sync", body: `Cannot copy ${i}`, priority: "high" }));
+  nas.send("notifications", { notes: [{ source: "bank", body: "A payment" }, ...flood] });
+  await tab.shows("#unread", "81 new");
+  await tab.openSource("sync");
+  await tab.inspect("source-read");
+  await tap(tab, "#read-source");
+  await tab.lacks("#read-source");
+  await tab.home();
+  assert.deepEqual([await tab.texts("#unread"), await tab.texts(".source:has(.tally > *) .name")], [["1 new"], ["nas · bank"]]);
+  await tab.openHistory();
+  assert.deepEqual(await tab.texts("#read-source"), []);
   await tab.close();
+}
 
-  const restarted = await phone.open(net.app);
-  await restarted.shows("#unsent", "Before the outage?");
-  await restarted.inspect("unsent");
-  net.set("up");
-  await restarted.page.evaluate(() => dispatchEvent(new Event("online")));
+async function dialogsClose(t, stage) {
+  const { laptop, tab } = await paired(t, stage);
+  const ask = laptop.run("ask", "Deploy?");
+  await tab.shows("#count", "1 waiting");
+  const [{ namespace, announced }] = await tab.page.evaluate(async () => (await (await import("./app/platform/store.js")).Store.open()).all());
+  for (const [open, button] of [[tab.openComputer, "#computer-unpair"], [tab.openComputer, "#computer-rename"], [tab.openHistory, "#clear"]]) {
+    await notify(laptop, "Something to clear");
+    await open();
+    await tab.press(button);
+    await tab.page.evaluate((tag) => void (location.hash = `tapped=${encodeURIComponent(tag)}`), `request:${namespace}:${announced[0].id}`);
+    await tab.shows(".request h2", "Deploy?");
+    assert.deepEqual(await tab.texts("dialog"), [], button);
+  }
+  await tap(tab, ".yes");
   assert.equal(await ask.status(), 0);
-  await restarted.lacks("#unsent > *");
-  await restarted.close();
+
+  // A look at another app changes no screen.
+  await tab.openComputer();
+  await tab.press("#computer-rename");
+  await stage.phone.lock(tab);
+  await tab.shows("#connection", "Not connected");
+  await tab.page.bringToFront();
+  await tab.shows("#computer-status", "Online");
+  await tab.shows("#rename", "Name of the computer");
+  await tab.close();
 }
 
 async function openHistoryEntry(t, { phone, service }) {
@@ -631,6 +656,11 @@ const STORIES = {
   "neither Skip nor a yes is offered before the whole title was shown": wholeTitleFirst,
   "a source's row leads to the urgent message that it shows": buriedUrgent,
   "the inbox shows an unsent answer, also after a restart": unsentAnswer,
+  "the inbox says that an unsent answer came too late": lateAnswer,
+  "a source's Mark read leaves the other sources unread": sourceRead,
+  "two long names that differ at the end are shown whole": longNames,
+  "the digits of a pairing are above the open requests": digitsAboveRequests,
+  "a dialog closes when a notification leads to another screen": dialogsClose,
   "a request that is open in the history stays open when its answer arrives": openHistoryEntry,
   "the search finds whatever What was shown has": searchInRequests,
   "the history keeps all of an approved diff of 27,000 characters": wholeDiff,
@@ -647,6 +677,8 @@ const STORIES = {
   "the bar shows a source's newest urgent notification, and grows with the text": largeUrgentBar,
   "a trial on localhost neither warns nor urges notifications": calmTrial,
   "the trial's command is a block, which a button copies": trialCommand,
+  "in a trial, a request that a removal has ended stays ended": trialAfterRemoval,
+  "in a trial with two computers, a removal is called one": removalInTrial,
   "drafts survive a reload": drafts,
   "no yes and no option drops a typed reason": typedReason,
   "no choice drops a typed answer": typedAnswer,

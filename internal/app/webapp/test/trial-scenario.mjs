@@ -4,6 +4,7 @@ import assert from "node:assert/strict";
 import { mkdtempSync } from "node:fs";
 import { computer, work } from "./app-rig.mjs";
 import { binary, startProgram } from "./rig.mjs";
+import { phonesOf } from "./worker-rig.mjs";
 
 export async function calmTrial(t, { phone }) {
   const data = mkdtempSync(`${work}/`);
@@ -52,5 +53,73 @@ export async function trialCommand(t, { phone }) {
   await tab.press("#copy-command");
   await tab.shows("#copy-command", "Copied");
   assert.equal(await tab.page.evaluate(() => globalThis.copied), command);
+  await tab.close();
+}
+
+/** Starts a relay with plain HTTP on loopback, and returns a function that makes a computer for it. */
+async function startTrial(t) {
+  const relay = startProgram(binary, t, "serve", "--listen", "127.0.0.1:0", "--try", "--try-listen", "127.0.0.1:0", "--metrics-listen", "off", "--data-dir", mkdtempSync(`${work}/`));
+  const { origin } = new URL(await relay.says(/"try":"([^"]+)"/));
+  return (name) => {
+    const own = computer(t, origin, name);
+    const invite = async () => {
+      const pairing = own.run("pair", "--relay", origin, "--computer", name);
+      return { ...pairing, link: await pairing.says(/^(http:\S+#pair=\S+)\n/m) };
+    };
+    const removePhone = async () => assert.equal(await own.run("phones", "remove", (await phonesOf(own))[0].name).status(), 0);
+    return { ...own, invite, removePhone };
+  };
+}
+
+export async function trialAfterRemoval(t, { phone }) {
+  const laptop = (await startTrial(t))("laptop");
+  const first = await laptop.invite();
+  const tab = await phone.open(first.link);
+  await tab.pair(first);
+  const ended = laptop.run("ask", "Before the removal?");
+  await tab.shows(".waiting", "Before the removal?");
+  await laptop.removePhone();
+  assert.notEqual(await ended.status(), 0);
+  await tab.shows(".ended h2", "has ended");
+
+  const second = await laptop.invite();
+  await tab.page.goto(second.link);
+  await tab.press("#pair");
+  await tab.shows(".pending .digits", await second.says(/\d{5}(?: \d{5}){5}/));
+  assert.deepEqual(await tab.texts(".waiting"), []);
+  second.type("y");
+  assert.equal(await second.status(), 0, second.output());
+  await tab.shows("#idle", "Nothing is waiting");
+  await tab.openHistory();
+  await tab.shows(".missed", "Before the removal?");
+
+  // Pairing again keeps a request that is still open.
+  const open = laptop.run("ask", "After the removal?");
+  await tab.shows("#count", "1 waiting");
+  const third = await laptop.invite();
+  await tab.page.goto(third.link);
+  await tab.press("#pair");
+  assert.equal(await third.status(), 0, third.output());
+  await tab.approve("After the removal?");
+  assert.equal(await open.status(), 0);
+  await tab.page.goto(third.link);
+  await tab.press("#pair");
+  await tab.shows("#warning", "For a new one, run the trial's pair command");
+  await tab.close();
+}
+
+export async function removalInTrial(t, { phone }) {
+  const computers = ["laptop", "desk"].map(await startTrial(t));
+  let tab;
+  for (const each of computers) {
+    const pairing = await each.invite();
+    await tab?.close();
+    tab = await phone.open(pairing.link);
+    await tab.pair(pairing);
+  }
+  await computers[1].removePhone();
+  await tab.shows(".ended, .earlier", "desk");
+  await tab.inspect("trial-removal");
+  assert.match((await tab.texts(".ended, .earlier")).join(), /^The pairing with desk has endedThe computer has removed this phone/);
   await tab.close();
 }

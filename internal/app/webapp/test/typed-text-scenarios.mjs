@@ -201,6 +201,11 @@ export async function writtenForm(t, stage) {
   for (const box of [".pick input", ".pick + .pick input"]) await tab.press(`.request ${box}`);
   await tab.page.focus("fieldset + fieldset textarea");
   await tab.page.keyboard.sendCharacter(written);
+  await tab.page.$eval("fieldset + fieldset .pick", (choice) => choice.click());
+  assert.equal(await tab.page.$eval("fieldset + fieldset textarea", ({ value }) => value), written, "a choice has dropped the text");
+  await tab.page.reload();
+  await tab.shows("fieldset + fieldset .typed", "A choice would drop your text");
+  await tab.page.$eval("fieldset + fieldset .pick", (choice) => choice.click());
   await tab.page.$eval(".send", (send) => send.scrollIntoView());
   await tab.inspect("written-form");
   assert.ok(await tab.page.$eval("fieldset + fieldset textarea", (e) => e.scrollHeight <= e.clientHeight), "the box shows all of the answer");

@@ -279,6 +279,29 @@ async function suspension(t, { phone, service }) {
   await tab.close();
 }
 
+async function suspendedSettings(t, { phone, service }) {
+  const dataDir = ["--data-dir", mkdtempSync(`${work}/`)];
+  const relay = await startRelay(t, "--web-push-hosts", service.host, ...dataDir);
+  const { laptop, tab } = await pairedWith(t, phone, relay, "laptop");
+  const id = await laptop.run("pair", "--print-id").says(/skald\/[0-9a-f]{64}/);
+  assert.equal(await start(t, "admin", "suspend", id, ...dataDir).status(), 0);
+  await tab.openSettings();
+  await tab.shows("#computers .status", "Suspended");
+  await tab.press("#test");
+  assert.deepEqual(await tab.texts("#test-result"), ["The test cannot be sent. The relay's operator has suspended “laptop”."]);
+  await tab.page.reload();
+  await tab.openSettings();
+  await tab.shows("#push-words", "has suspended “laptop”");
+
+  await openDialog(tab, "laptop");
+  await tab.ready("#unpair-yes");
+  assert.match((await tab.texts("#unpair .caution")).join(), /^The relay's operator has suspended this computer/);
+  await tab.inspect("unpair-suspended");
+  await tab.press("#unpair-yes");
+  await tab.shows("#warning", "“laptop” is suspended, so it was not told");
+  await tab.close();
+}
+
 /** The relay does not tell the phone of a no. By default it allows an address 30 new connections a minute. */
 async function refusedPairings(t, { phone, service }) {
   const relay = await startRelay(t, "--web-push-hosts", service.host);
@@ -488,7 +511,7 @@ async function secondAttempt(t, { phone, service }) {
   // A used code replaces nothing.
   await tab.page.goto(first.link);
   await tab.press("#pair");
-  await tab.shows("#warning", "used up");
+  await tab.shows("#warning", "used up or has expired. For a new one, run “blindpost pair” on the computer.");
   await tab.page.goto(second.link);
   await tab.shows(".pending .digits", secondDigits);
   second.type("n");
@@ -547,6 +570,7 @@ export const UNPAIRING = {
   "a replacement that is cancelled leaves the old phone ringing": cancelledReplacement,
   "pair prints the phone's name also if the yes comes just after an attempt to connect": yesAfterAnAttempt,
   "the app names a suspension, until it is lifted": suspension,
+  "the test notification and Unpair name a suspension": suspendedSettings,
   "refused pairings leave room for the next one": refusedPairings,
   "a new link pairs again after phones remove": pairingAfterRemoval,
   "after phones remove, Pair can be tried again if the network has failed": retryAfterRemoval,

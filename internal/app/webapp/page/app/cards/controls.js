@@ -9,6 +9,7 @@ import { codeText } from "./code.js";
 const INPUT_METHOD_KEY = 229;
 /** Stands for a line break in a password field. Unicode reserves this noncharacter for a program's own use. */
 const LINE_BREAK = "\uFDD0";
+const CHOICE_DROPS_TEXT = "A choice would drop your text. Delete it to pick.";
 
 /** @type {(...children: HTMLElement[]) => HTMLElement} */
 const row = (...children) => h("div", { className: "row" }, ...children);
@@ -36,7 +37,7 @@ const withoutSpaces = (text) => trimmed(text) || text;
 
 /**
  * Disables the buttons that would drop a field's text, for as long as it has any.
- * @param {HTMLInputElement} field
+ * @param {HTMLInputElement | HTMLTextAreaElement} field
  * @param {Element[]} buttons
  * @param {string} words Why they are disabled.
  * @returns {HTMLElement} The line with those words. While it is empty, the style sheet keeps its room, so no button moves.
@@ -170,7 +171,7 @@ export function question({ choices = [], free_text: freeText }, { send }) {
   if (!freeText) return offered;
   const field = h("input", { type: "text", required: true, autocomplete: "off" });
   const { area, answer } = areaForLines(field);
-  const explanation = choices.length > 0 ? [disableWhileTyped(field, offered, "A choice would drop your text. Delete it to pick.")] : [];
+  const explanation = choices.length > 0 ? [disableWhileTyped(field, offered, CHOICE_DROPS_TEXT)] : [];
   return [...offered, ...explanation, formOf(() => send({ yes: true, text: answer() }),
     h("label", {}, choices.length > 0 ? "Or write an answer" : "Your answer", field, area), h("button", { className: "answer send primary" }, "Send"))];
 }
@@ -192,15 +193,13 @@ export function input({ fieldName = "", sensitive }, { send }) {
 function formQuestion({ header, text, options = [], multiple, free_text: freeText }, index, title) {
   const own = h("textarea", { rows: options.length > 0 ? 1 : 3, ariaLabel: "Your own answer", placeholder: options.length > 0 ? "Or write an answer" : "" });
   const boxes = options.map(() => h("input", { type: multiple ? "checkbox" : "radio", name: `question-${index}` }));
-  if (!multiple) {
-    own.oninput = () => boxes.forEach((box) => (box.checked = false));
-    for (const box of boxes) box.onchange = () => (own.value = "");
-  }
+  const isEitherOr = freeText && !multiple && options.length > 0;
+  if (isEitherOr) own.oninput = () => own.value.trim() && boxes.forEach((box) => (box.checked = false));
   /** @type {(option: Option, i: number) => HTMLElement} */
   const pick = ({ label, detail }, i) => h("label", { className: "pick" }, boxes[i], h("span", {}, foreignText(label), detail ? h("small", {}, foreignText(detail)) : false));
   const legend = h("legend", {}, header ? h("small", {}, foreignText(header)) : false, text !== title && foreignText(text), multiple && h("small", {}, "Choose one or more."));
   return {
-    element: h("fieldset", {}, legend, ...options.map(pick), freeText && own),
+    element: h("fieldset", {}, legend, ...options.map(pick), freeText && own, isEitherOr && disableWhileTyped(own, boxes, CHOICE_DROPS_TEXT)),
     answers() {
       const picked = options.filter((_, i) => boxes[i].checked).map(({ label }) => label), written = trimmed(own.value);
       return written ? [...(multiple ? picked : []), written] : picked;

@@ -51,16 +51,13 @@ export function keepDraft(computer, { key, sensitive }, controls) {
       Object.assign(field, { value }).dispatchEvent(new Event("input"));
     }
   });
-  // Choosing an option empties the text beside it on "change", which comes after "input".
-  for (const type of ["input", "change"]) {
-    controls.addEventListener(type, () => {
-      const draft = fields.map((field) => (isBox(field) ? field.checked : Reflect.get(field, "value")));
-      inMemory.set(name, draft);
-      try {
-        if (!sensitive) localStorage.setItem(name, JSON.stringify(draft));
-      } catch { /* without room the draft stays only in memory */ }
-    });
-  }
+  controls.addEventListener("input", () => {
+    const draft = fields.map((field) => (isBox(field) ? field.checked : Reflect.get(field, "value")));
+    inMemory.set(name, draft);
+    try {
+      if (!sensitive) localStorage.setItem(name, JSON.stringify(draft));
+    } catch { /* without room the draft stays only in memory */ }
+  });
 }
 
 /**

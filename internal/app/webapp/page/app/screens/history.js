@@ -308,6 +308,9 @@ export class HistoryScreen {
     $("older").hidden = this.#found.length <= this.#limit;
     $("muting").hidden = source === undefined;
     if (source !== undefined) this.#drawMute(computers[0], source);
+    const unread = all.flatMap(({ entry }) => (entry?.unread ? [entry] : []));
+    $("read-source").hidden = source === undefined || unread.length === 0;
+    $("read-source").onclick = () => computers[0].edits.markRead(unread);
     this.#suspended?.restorePosition();
     this.#suspended = undefined;
     if (target >= 0 && !this.#hasRevealed && !document.hidden) this.#reveal(this.#found[target]);

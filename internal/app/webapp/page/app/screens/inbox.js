@@ -9,6 +9,7 @@ import { awaitsDigits, describeAnswer, hasNewEnding } from "../record/outcomes.j
 import { fateOf } from "../record/record.js";
 import { excerpt, visible } from "../text/characters.js";
 import { countdown, SOON } from "../text/times.js";
+import { banner, quoted } from "./banners.js";
 import { joinNames } from "./origins.js";
 import { termsElement } from "./requirements.js";
 import { titleOf } from "./titles.js";
@@ -17,6 +18,7 @@ import { titleOf } from "./titles.js";
 /** @import { Open } from "../computer/open-requests.js" */
 /** @import { Entry } from "../record/record.js" */
 /** @import { Origins } from "./origins.js" */
+/** @import { UnsentAnswers } from "./unsent-answers.js" */
 
 /** @typedef {{computer: Computer, open: Open}} Waiting An open request. */
 /** @typedef {{computer: Computer, origin: string, entry: Entry}} Answered An answer, with the name that its row gives the computer. */
@@ -40,6 +42,9 @@ export function waitingOn(computers) {
 
 /** @type {(digits: string) => HTMLElement} */
 export const digitsElement = (digits) => h("p", { className: "digits" }, ...digits.split(" ").flatMap((group) => [h("span", {}, group), " "]));
+
+/** @type {(computer: Computer) => boolean} Of a pairing that is unfinished or has ended. */
+const showsDigits = ({ status, state }) => status !== "out" && !state.introduced;
 
 /**
  * @param {Computer} computer
@@ -94,22 +99,6 @@ function updateRow(row, { computer, open }) {
   row.classList.toggle("seen", open.seen);
 }
 
-/**
- * @param {string} className
- * @param {string} origin The name of the computer, or "".
- * @param {(HTMLElement | string)[]} words
- * @param {HTMLElement} [action]
- */
-const banner = (className, origin, words, action) => h("div", { className: `banner ${className}` },
-  h("p", {}, Boolean(origin) && h("b", {}, foreignText(origin), ": "), ...words), action);
-
-/** @type {(entry: Entry) => (HTMLElement | string)[]} */
-const quoted = ({ text }) => ["“", foreignText(excerpt(text)), "”"];
-
-/** @type {(answer: Answered) => HTMLElement} */
-const unsentElement = ({ origin, entry }) =>
-  banner("unsent", origin, ["Your answer to ", ...quoted(entry), " has not been sent yet. Keep the app open until it is."]);
-
 /** @type {(answer: Answered) => boolean} Whether it waits for another phone, or for a confirmation at the computer. */
 function isUndecided({ computer, entry }) {
   if (awaitsDigits(entry)) return Date.now() - entry.at < ENROLMENT_TIME;
@@ -153,27 +142,32 @@ const isAlarming = ({ state }) => Boolean(state.alarms?.length) || state.log.som
  * @param {Computer[]} computers
  * @param {Waiting[]} waiting
  * @param {Origins} origins
+ * @param {UnsentAnswers} unsent
  * @param {{showRequest: (computer: Computer, key: string) => void, unpair: (computer: Computer) => void}} actions
  */
-export function drawHome(computers, waiting, origins, { showRequest, unpair }) {
+export function drawHome(computers, waiting, origins, unsent, { showRequest, unpair }) {
   drawRequests(waiting, origins, showRequest);
   /** @type {(computer: Computer) => string} */
   const originOf = (computer) => origins.namesOf(computer)[0];
   /** @type {(answer: Answered) => string} */
   const keyOf = ({ origin, entry }) => [entry.ref, entry.outcome, origin].join(" ");
   const answers = computers.flatMap((computer) => computer.state.log.filter(({ ref }) => ref).map((entry) => ({ computer, entry, origin: originOf(computer) })));
-  follow($("unsent"), answers.filter(({ computer, entry }) => computer.status !== "out" && fateOf(entry) === "sending"), keyOf, unsentElement);
+  unsent.draw(answers);
   const undecided = answers.filter(isUndecided);
   follow($("undecided"), undecided, keyOf, (answer) => undecidedElement(answer, showRequest));
   follow($("endings"), answers.filter(({ computer, entry }) => hasNewEnding(computer.state.log, entry)), keyOf, endingElement);
 
   const current = computers.filter(({ hasEnded }) => !hasEnded);
   // The end of a trial is expected, and needs no attention once the next one has begun.
-  const earlier = computers.filter(({ state, hasEnded }) => hasEnded && current.length > 0 && isTrial(state.relay));
+  const earlier = computers.filter(({ state, hasEnded, isRemoved }) => hasEnded && !isRemoved && current.length > 0 && isTrial(state.relay));
   follow($("earlier-trials"), earlier, ({ agent, state }) => agent + state.name,
     (computer) => banner("earlier", "", ["The earlier trial with ", foreignText(computer.state.name), " has ended."], button("Remove…", "quiet", () => unpair(computer))));
   const unusable = computers.filter(({ state, status }) => !state.admitted || status === "out").filter((computer) => !earlier.includes(computer));
-  follow($("pairings"), unusable, ({ digits, status, state }) => [digits, status === "out", state.name].join(" "), (computer) => pairingElement(computer, unpair));
+  // The person at the computer needs the digits at once, so those of the latest attempt are above everything else.
+  const places = { comparisons: unusable.filter(showsDigits).reverse(), pairings: unusable.filter((computer) => !showsDigits(computer)) };
+  for (const [id, own] of Object.entries(places)) {
+    follow($(id), own, ({ digits, status, state }) => [digits, status === "out", state.name].join(" "), (computer) => pairingElement(computer, unpair));
+  }
   follow($("losses"), computers.filter(({ lost }) => lost > 0), (computer) => computer.agent + originOf(computer) + computer.lossWords,
     (computer) => banner("loss", originOf(computer), [computer.lossWords], button("Dismiss", "quiet", () => computer.edits.dismissLosses())));
   const needsAttention = waiting.length + undecided.length + unusable.length > 0 || computers.some(isAlarming);

@@ -1,6 +1,5 @@
 // Draws the screen that is open, with the bar above it, and handles what the person does there.
 
-import { closePicture } from "../cards/picture.js";
 import { reconnect, unreachableWords } from "../computer/startup.js";
 import { Absence, hasReported } from "../notifications/absence.js";
 import { entryKey } from "../notifications/attention.js";
@@ -21,6 +20,7 @@ import { answerTo, RequestScreen } from "./request.js";
 import { drawComputer, drawSettings, listenInSettings } from "./settings.js";
 import { drawSources, listSources } from "./source-rows.js";
 import { guardAnswers } from "./tap-guard.js";
+import { UnsentAnswers } from "./unsent-answers.js";
 import { drawUrgent, noticeRows } from "./urgent-bar.js";
 
 /** @import { Computer, Screen } from "../computer/computer.js" */
@@ -53,10 +53,18 @@ const TITLES = { history: "History", settings: "Settings", computer: "Computer",
 /** @type {(request: Waiting) => string} */
 const tagOf = ({ computer, open }) => requestTag(computer.state, open.key);
 
+const hasDialog = () => document.querySelector("dialog[open]") !== null;
+
+/** A dialog belongs to the screen that has opened it. Above another one, it would seem to ask about that. */
+function closeDialogs() {
+  for (const dialog of document.querySelectorAll("dialog")) dialog.close();
+}
+
 export class Screens {
   #app;
   #navigation = new Navigation((from) => this.#moved(from));
   #request = new RequestScreen(() => this.draw(), () => this.warn(""));
+  #unsent = new UnsentAnswers(() => this.draw());
   /** @type {HistoryScreen | undefined} */
   #history;
   /** @type {HistoryScreen[]} Visits that were interrupted, the latest first. */
@@ -92,11 +100,11 @@ export class Screens {
     return isHome ? "home" : view;
   }
 
-  /** Whether no undecided request is on the screen, and nothing is being typed, paired or sent. */
+  /** Whether no undecided request is on the screen, nothing is being typed, paired or sent, and no verdict would be lost. */
   get isIdle() {
     const isSearching = this.view === "history" && $("search", HTMLInputElement).value !== "";
     const isBusy = this.#app.computers.some(({ state, isSending }) => !state.admitted || state.introduction?.tokens || isSending);
-    if (isSearching || isBusy || document.querySelector("dialog[open]")) return false;
+    if (isSearching || isBusy || hasDialog() || this.#unsent.hasVerdict) return false;
     return this.view === "request" ? this.#request.isFinal : ["home", "history", "settings"].includes(this.view);
   }
 
@@ -126,6 +134,7 @@ export class Screens {
   yield() {
     this.#phase = "elsewhere";
     $("use-here").onclick = () => location.reload();
+    closeDialogs();
     this.draw();
   }
 
@@ -172,7 +181,9 @@ export class Screens {
   resumed() {
     if (this.#app.attention.tapped) return;
     const isDone = this.view === "request" && !this.#hadCard;
-    if (isDone || ["settings", "computer"].includes(this.view)) this.go(HOME);
+    // The person may have left a dialog to turn on the network, or to copy a name.
+    const keepsDialog = hasDialog() && reportsTaps();
+    if (isDone || (["settings", "computer"].includes(this.view) && !keepsDialog)) this.go(HOME);
     this.#opensSingleUntil = Infinity;
     this.draw();
   }
@@ -391,7 +402,7 @@ export class Screens {
       ...sources.shown.map((item) => ({ computer: item.computer, source: item.name })),
     ]);
     drawAlarms(app.computers, origins, (rung) => this.#showAlarm(rung));
-    drawHome(app.computers, waiting, origins, { showRequest: (each, key) => this.#showRequest(each, key), unpair });
+    drawHome(app.computers, waiting, origins, this.#unsent, { showRequest: (each, key) => this.#showRequest(each, key), unpair });
     drawSources(sources, origins, (source) => this.#showSource(source));
   }
 
@@ -419,7 +430,7 @@ export class Screens {
 
   /** @param {Route} from */
   #moved(from) {
-    closePicture();
+    closeDialogs();
     const { route } = this.#navigation;
     // Asking for the inbox while it is open leads to its top.
     if (from.view === "home") this.#homePlace = route.view === "home" ? { scroll: 0, focus: null } : { scroll: scrollY, focus: document.activeElement };
