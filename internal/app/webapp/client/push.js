@@ -1,5 +1,6 @@
 // Pushes: what a handshake offers, what the relay says about a subscription, and the content of a push.
 
+import { fromBase64 } from "../page/base64.js";
 import { hex, unhex } from "../page/bytes.js";
 import { readPayload, session } from "../page/seal.js";
 import { ClientError, withCode } from "./error.js";
@@ -60,8 +61,7 @@ export async function decryptPush(store, data) {
   const keys = await session(unhex(state.seed), unhex(state.agent), unhex(state.exchange));
   if (hex(keys.namespace) !== push.ns) return undefined;
   try {
-    const ciphertext = Uint8Array.from(atob(push.c), (character) => character.charCodeAt(0));
-    const { counter, framed } = await keys.open(unhex(push.n), ciphertext);
+    const { counter, framed } = await keys.open(unhex(push.n), fromBase64(push.c));
     const isUnread = state.unread.some((message) => message.counter === String(counter));
     return counter > BigInt(state.seen) || isUnread ? await readPayload(framed, Date.now()) : undefined;
   } catch (cause) {

@@ -1,5 +1,6 @@
 // The pairing code as a link carries it. The app and the npm package both read it.
 
+import { fromBase64 } from "./base64.js";
 import { text } from "./bytes.js";
 
 /**
@@ -11,7 +12,7 @@ export function unpackCode(packed) {
   const base64 = packed.replaceAll("-", "+").replaceAll("_", "/");
   const padded = base64.padEnd(Math.ceil(base64.length / 4) * 4, "="); // the atob of a native app may insist on that
   try {
-    const code = text(Uint8Array.from(atob(padded), (c) => c.charCodeAt(0)));
+    const code = text(fromBase64(padded));
     JSON.parse(code);
     return code;
   } catch {

@@ -1,5 +1,6 @@
 // The cryptography of a Skald phone, on WebCrypto. docs/spec/protocols.md describes it.
 
+import { fromBase64 } from "./base64.js";
 import { hex, join, text, unhex, utf8 } from "./bytes.js";
 
 const FROM_AGENT = 1, FROM_PHONE = 2;
@@ -23,8 +24,7 @@ async function keyPair(seed, curve, use) {
   const der = join(unhex(PKCS8[curve]), await derive(seed, "skald-kdf-v1", curve.toLowerCase()));
   const load = (extractable) => crypto.subtle.importKey("pkcs8", der, curve, extractable, [use]);
   const { x } = await crypto.subtle.exportKey("jwk", await load(true)); // an export has the public half
-  const raw = atob(x.replaceAll("-", "+").replaceAll("_", "/"));
-  return { secret: await load(false), public: Uint8Array.from(raw, (c) => c.charCodeAt(0)) };
+  return { secret: await load(false), public: fromBase64(x.replaceAll("-", "+").replaceAll("_", "/")) };
 }
 
 /**

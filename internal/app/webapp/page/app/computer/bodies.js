@@ -1,6 +1,7 @@
 // The bodies of a computer's open requests. They are kept in memory only: an answer counts only while
 // the computer is online, and it can then send them again.
 
+import { fromBase64, toBase64 } from "../../base64.js";
 import { text, utf8 } from "../../bytes.js";
 import { asText } from "../record/requests.js";
 
@@ -17,7 +18,7 @@ import { asText } from "../record/requests.js";
  */
 
 /** @type {(digest: ArrayBuffer) => string} */
-const base64url = (digest) => btoa(String.fromCharCode(...new Uint8Array(digest))).replaceAll("+", "-").replaceAll("/", "_").replaceAll("=", "");
+const base64url = (digest) => toBase64(digest).replaceAll("+", "-").replaceAll("/", "_").replaceAll("=", "");
 
 /**
  * @param {Announced} announced
@@ -74,7 +75,7 @@ export class Bodies {
     if (!body || !Number.isInteger(part.offset) || part.offset < 0 || part.offset > body.have) return false;
     let data;
     try {
-      data = Uint8Array.from(atob(part.data), (c) => c.charCodeAt(0));
+      data = fromBase64(part.data);
     } catch {
       return false;
     }

@@ -1,5 +1,6 @@
 // Makes a passkey, and signs a yes with it. docs/spec/cards.md specifies both; only the computer checks them.
 
+import { fromBase64, toBase64 } from "../../base64.js";
 import { random, utf8 } from "../../bytes.js";
 import { RESTART } from "./timeouts.js";
 
@@ -11,9 +12,6 @@ const PROMPT_TIME = 120000; // milliseconds
 /** ES256 and RS256, by their numbers in COSE. */
 const ALGORITHMS = [-7, -257];
 const NO_PUBLIC_KEY = "NoPublicKeyError";
-
-/** @type {(bytes: ArrayBuffer) => string} */
-const base64 = (bytes) => btoa(String.fromCharCode(...new Uint8Array(bytes)));
 
 /** @type {(texts: string[]) => string} No other list of texts has the same result. */
 const joined = (texts) => texts.map((text) => `${utf8(text).length}:${text}`).join("");
@@ -43,7 +41,7 @@ async function digitsOf({ id, public_key: publicKey }) {
 function keyOf(response) {
   try {
     const publicKey = response.getPublicKey();
-    if (publicKey) return { public_key: base64(publicKey), authenticator_data: base64(response.getAuthenticatorData()) };
+    if (publicKey) return { public_key: toBase64(publicKey), authenticator_data: toBase64(response.getAuthenticatorData()) };
   } catch { /* the advice is the same */ }
   throw new DOMException("", NO_PUBLIC_KEY);
 }
@@ -69,7 +67,7 @@ async function create({ name }, challenge, signal) {
     },
   });
   const { rawId, response } = /** @type {PublicKeyCredential & {response: AuthenticatorAttestationResponse}} */ (created);
-  const credential = { id: base64(rawId), client_data: base64(response.clientDataJSON), ...keyOf(response) };
+  const credential = { id: toBase64(rawId), client_data: toBase64(response.clientDataJSON), ...keyOf(response) };
   return { proof: { credential }, digits: await digitsOf(credential) };
 }
 
@@ -80,16 +78,16 @@ async function create({ name }, challenge, signal) {
  * @returns {Promise<Partial<Answer>>}
  */
 async function sign({ passkey = "" }, challenge, signal) {
-  const id = Uint8Array.from(atob(passkey), (c) => c.charCodeAt(0));
+  const id = fromBase64(passkey);
   const signed = await navigator.credentials.get({
     signal,
     publicKey: { challenge, rpId: location.hostname, allowCredentials: [{ type: "public-key", id }], userVerification: "required", timeout: PROMPT_TIME },
   });
   const { response } = /** @type {PublicKeyCredential & {response: AuthenticatorAssertionResponse}} */ (signed);
   const assertion = {
-    client_data: base64(response.clientDataJSON),
-    authenticator_data: base64(response.authenticatorData),
-    signature: base64(response.signature),
+    client_data: toBase64(response.clientDataJSON),
+    authenticator_data: toBase64(response.authenticatorData),
+    signature: toBase64(response.signature),
   };
   return { proof: { assertion } };
 }
