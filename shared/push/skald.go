@@ -1,13 +1,13 @@
 package push
 
 import (
-	"bytes"
 	"encoding/base64"
 	"encoding/hex"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"unicode/utf8"
+
+	"blindpost/internal/util/rawjson"
 )
 
 // MaxText is the largest size in bytes of a title and of a body. Even if every
@@ -182,11 +182,9 @@ func (m SkaldMessage) content(p Platform) skaldContent {
 
 // encode returns compact JSON without HTML escaping.
 func encode(v any) ([]byte, error) {
-	var b bytes.Buffer
-	e := json.NewEncoder(&b)
-	e.SetEscapeHTML(false)
-	if err := e.Encode(v); err != nil {
+	doc, err := rawjson.Marshal(v)
+	if err != nil {
 		return nil, fmt.Errorf("failed to encode a push payload: %w", err)
 	}
-	return bytes.TrimSuffix(b.Bytes(), []byte("\n")), nil
+	return doc, nil
 }

@@ -54,11 +54,12 @@ func TestDecode(t *testing.T) {
 		{ClientRole, `{"type":"caught_up"}`, "must not send"},
 		{ClientRole, `{"type":"resume",` + ids + `}`, "must not send"},
 		{ClientRole, `{"type":"ack","kind":"request","client_id":"` + strings.ToLower(aClient) + `","request_id":"` + aRequest + `"}`, "has the id"},
-		{ClientRole, `null`, "null"},
+		{ClientRole, `null`, "not a JSON object"},
 		{ClientRole, `[]`, "not a JSON object"},
-		{ClientRole, `{}x`, "trailing data"},
+		{ClientRole, `{}x`, "not a JSON object"},
 		{ClientRole, `{"type":"ack"`, "not a JSON object"},
 		{ClientRole, ``, "not a JSON object"},
+		{ClientRole, `{"payload":` + strings.Repeat("[", 10_000) + strings.Repeat("]", 10_000) + `}`, "more than 10,000 levels"},
 	} {
 		f, err := Decode([]byte(c.text), c.role)
 		switch {
@@ -72,11 +73,10 @@ func TestDecode(t *testing.T) {
 	}
 }
 
-// A payload keeps its bytes, also where encoding/json gives up.
+// A payload keeps its bytes, also the deepest one that the relay accepts.
 func TestPayloadBytes(t *testing.T) {
 	for _, payload := range []string{
-		"null", `{"a" : [1 ,2]}`, `"<&>\u003c"`, "1e400", `{"a":1,"a":2}`, strings.Repeat("[", 10_000) + strings.Repeat("]", 10_000),
-		strings.Repeat("[", 130_000) + strings.Repeat("]", 130_000),
+		"null", `{"a" : [1 ,2]}`, `"<&>\u003c"`, "1e400", `{"a":1,"a":2}`, strings.Repeat("[", 9_999) + strings.Repeat("]", 9_999),
 	} {
 		f := Frame{Type: Message, ClientID: aClient, RequestID: aRequest, Kind: Response, Payload: json.RawMessage(payload)}
 		got, err := Decode(f.Encode(), ClientRole)

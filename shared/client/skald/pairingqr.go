@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"net/netip"
 	"net/url"
+
+	"blindpost/internal/util/rawjson"
 )
 
 // maxQR is the largest pairing code in bytes; the largest QR symbol holds less.
@@ -40,10 +42,7 @@ func (q PairingQR) Marshal() ([]byte, error) {
 	if err := q.check(); err != nil {
 		return nil, err
 	}
-	var b bytes.Buffer
-	e := json.NewEncoder(&b)
-	e.SetEscapeHTML(false)
-	err := e.Encode(qrDocument{
+	doc, err := rawjson.Marshal(qrDocument{
 		V:             qrVersion,
 		RelayURL:      q.RelayURL,
 		Namespace:     q.Namespace.Hex(),
@@ -54,7 +53,7 @@ func (q PairingQR) Marshal() ([]byte, error) {
 	if err != nil {
 		return nil, fmt.Errorf("failed to encode pairing code: %w", err)
 	}
-	return bytes.TrimSpace(b.Bytes()), nil
+	return doc, nil
 }
 
 // ParsePairingQR reads a scanned document. Every member must be present once and valid, and

@@ -11,6 +11,8 @@ import (
 	"strconv"
 	"time"
 	"unicode/utf8"
+
+	"blindpost/internal/util/rawjson"
 )
 
 // Kind is the kind of a payload.
@@ -97,16 +99,13 @@ func NewPayload(rand io.Reader, now time.Time, kind Kind, body any) (Payload, er
 
 // encodeJSON is json.Marshal without the escapes for HTML.
 func encodeJSON(v any) ([]byte, error) {
-	var b bytes.Buffer
 	// A body that is passed on must not grow, and the encoder would escape each U+2028 and U+2029 in it.
 	if raw, ok := v.(json.RawMessage); ok && raw != nil {
+		var b bytes.Buffer
 		err := json.Compact(&b, raw)
 		return b.Bytes(), err
 	}
-	e := json.NewEncoder(&b)
-	e.SetEscapeHTML(false)
-	err := e.Encode(v)
-	return bytes.TrimSpace(b.Bytes()), err
+	return rawjson.Marshal(v)
 }
 
 // ackBody names the payload that an acknowledgement is for.
@@ -265,39 +264,14 @@ func eachMember(doc []byte, f func(name string, value json.RawMessage) error) er
 	if len(doc) == 0 {
 		return nil
 	}
-	d := json.NewDecoder(bytes.NewReader(doc))
-	if t, err := d.Token(); err != nil || t != json.Delim('{') {
-		return errors.New("not a JSON object")
-	}
 	seen := make(map[string]bool)
-	for d.More() {
-		t, err := d.Token()
-		if err != nil {
-			return errors.New("not valid JSON")
-		}
-		name, ok := t.(string)
-		if !ok {
-			return errors.New("not valid JSON")
-		}
+	return rawjson.Split(doc, func(name string, value []byte) error {
 		if seen[name] {
 			return errors.New("duplicate member")
 		}
 		seen[name] = true
-		var value json.RawMessage
-		if err := d.Decode(&value); err != nil {
-			return errors.New("not valid JSON")
-		}
-		if err := f(name, value); err != nil {
-			return err
-		}
-	}
-	if _, err := d.Token(); err != nil {
-		return errors.New("not valid JSON")
-	}
-	if _, err := d.Token(); err != io.EOF {
-		return errors.New("unexpected data after the JSON object")
-	}
-	return nil
+		return f(name, value)
+	})
 }
 
 func appendMember(b *bytes.Buffer, name string, value json.RawMessage) error {

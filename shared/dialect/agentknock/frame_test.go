@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"blindpost/internal/util/rate"
+	"blindpost/internal/util/rawjson"
 	peer "blindpost/shared/client/agentknock"
 )
 
@@ -52,6 +53,7 @@ func TestDecode(t *testing.T) {
 		{"set to an unknown state", deviceRules, `{"type":"set_client_state","client_id":"` + aClient + `","state":"asleep"}`, frame{Type: "set_client_state"}, errState},
 		{"set nobody", deviceRules, `{"type":"set_client_state","state":"active"}`, frame{Type: "set_client_state"}, errNoID},
 		{"no object", clientRules, `[]`, frame{}, errNotJSON},
+		{"too deep", clientRules, `{"payload":` + strings.Repeat("[", 10_000) + strings.Repeat("]", 10_000) + `}`, frame{}, rawjson.ErrTooDeep},
 	} {
 		got, err := decode([]byte(c.in), c.may)
 		if !errors.Is(err, c.err) || got.Type != c.want.Type || got.scope != c.want.scope || got.State != c.want.State ||

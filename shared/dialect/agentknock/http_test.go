@@ -52,6 +52,7 @@ func TestEndpoints(t *testing.T) {
 		{"padded token", "POST", simDevice + "/claim", "", jsonType, claim(mine + "="), 400, "INVALID_REQUEST"},
 		{"no token", "POST", simDevice + "/claim", "", jsonType, `{}`, 400, "INVALID_REQUEST"},
 		{"no object", "POST", simDevice + "/claim", "", jsonType, `[]`, 400, "INVALID_REQUEST"},
+		{"too deep", "POST", simDevice + "/claim", "", jsonType, `{"x":` + strings.Repeat("[", 10_000) + strings.Repeat("]", 10_000) + "," + claim(mine)[1:], 400, "INVALID_REQUEST"},
 		{"nothing", "POST", simDevice + "/claim", "", jsonType, ``, 400, "INVALID_REQUEST"},
 		{"lower case", "POST", strings.ToLower(simDevice) + "/claim", "", jsonType, claim(mine), 400, "INVALID_REQUEST"},
 		{"zero", "POST", zeroID + "/claim", "", jsonType, claim(mine), 400, "INVALID_REQUEST"},

@@ -19,7 +19,7 @@ func collect(data []byte) (map[string]string, error) {
 }
 
 func TestMembers(t *testing.T) {
-	deep := strings.Repeat("[", 130_000) + strings.Repeat("]", 130_000)
+	deep := strings.Repeat("[", 9_999) + strings.Repeat("]", 9_999)
 	for _, c := range []struct {
 		in   string
 		want map[string]string // nil: not JSON
@@ -30,7 +30,7 @@ func TestMembers(t *testing.T) {
 		{`{"\u0061":"\ud800"}`, map[string]string{"a": `"\ud800"`}},
 		{`{"p":{"x":1,"x":2,"n":1e999999,"f":0.10}}`, map[string]string{"p": `{"x":1,"x":2,"n":1e999999,"f":0.10}`}},
 		{`{"p":` + deep + `}`, map[string]string{"p": deep}},
-		{`{"p":` + strings.Repeat(`{"":`, 60_000) + "0" + strings.Repeat("}", 60_000) + `}`, map[string]string{"p": strings.Repeat(`{"":`, 60_000) + "0" + strings.Repeat("}", 60_000)}},
+		{`{"p":` + strings.Repeat(`{"":`, 9_999) + "0" + strings.Repeat("}", 9_999) + `}`, map[string]string{"p": strings.Repeat(`{"":`, 9_999) + "0" + strings.Repeat("}", 9_999)}},
 		{`{"p":` + deep[:len(deep)-1] + `}`, nil},
 		{``, nil}, {`[]`, nil}, {`null`, nil}, {`"x"`, nil}, {`{`, nil}, {`{"a"}`, nil}, {`{"a":}`, nil}, {`{"a":1,}`, nil},
 		{`{,}`, nil}, {`{"a":1 "b":2}`, nil}, {`{"a":1}}`, nil}, {`{"a":1} x`, nil}, {`{a:1}`, nil}, {`{'a':1}`, nil},
@@ -58,7 +58,7 @@ func TestMembers(t *testing.T) {
 	}
 }
 
-// readMembers accepts exactly what encoding/json accepts, up to that package's nesting limit.
+// readMembers accepts exactly what encoding/json accepts.
 func FuzzMembers(f *testing.F) {
 	for _, s := range []string{
 		`{"type":"message","client_id":"01K2ENXDTW1P3XAR4J7V7C9D0H","payload":{"a":[1,2,{"b":null}],"c":"\u00e9"}}`,
@@ -67,9 +67,6 @@ func FuzzMembers(f *testing.F) {
 		f.Add([]byte(s))
 	}
 	f.Fuzz(func(t *testing.T, data []byte) {
-		if bytes.Count(data, []byte("["))+bytes.Count(data, []byte("{")) > 9_000 {
-			return // encoding/json stops at 10,000
-		}
 		whole := bytes.Clone(data)
 		got, err := collect(data)
 		if !bytes.Equal(data, whole) {

@@ -19,6 +19,7 @@ import (
 	"strconv"
 	"time"
 
+	"blindpost/internal/util/rawjson"
 	"blindpost/shared/push"
 )
 
@@ -130,13 +131,11 @@ func body(n push.Notification, validateOnly bool) ([]byte, error) {
 		r.Message.Android.TTL = strconv.FormatInt(int64(min(n.TTL, maxTTL)/time.Second), 10) + "s"
 	}
 	r.Message.Android.Collapse = n.Collapse
-	var b bytes.Buffer
-	e := json.NewEncoder(&b)
-	e.SetEscapeHTML(false)
-	if e.Encode(r) != nil {
+	doc, err := rawjson.Marshal(r)
+	if err != nil {
 		return nil, errors.New("failed to encode a push")
 	}
-	return bytes.TrimSuffix(b.Bytes(), []byte("\n")), nil
+	return doc, nil
 }
 
 // Send implements push.Sender.

@@ -1,8 +1,6 @@
 package sns
 
 import (
-	"bytes"
-	"encoding/json"
 	"errors"
 	"strconv"
 	"time"
@@ -11,6 +9,7 @@ import (
 	awssns "github.com/aws/aws-sdk-go-v2/service/sns"
 	"github.com/aws/aws-sdk-go-v2/service/sns/types"
 
+	"blindpost/internal/util/rawjson"
 	"blindpost/shared/push"
 )
 
@@ -19,16 +18,14 @@ const maxTTL = 14 * 24 * time.Hour
 
 // message makes the Publish input of a notification, without its target.
 func (a app) message(n push.Notification) (*awssns.PublishInput, error) {
-	var b bytes.Buffer
-	e := json.NewEncoder(&b)
-	e.SetEscapeHTML(false)
 	// "default" is required but never used: each application has one service.
-	if err := e.Encode(map[string]string{"default": "wake", a.service: string(n.Payload)}); err != nil {
+	doc, err := rawjson.Marshal(map[string]string{"default": "wake", a.service: string(n.Payload)})
+	if err != nil {
 		return nil, errors.New("failed to encode a push") // the error might quote it
 	}
 	in := &awssns.PublishInput{
 		MessageStructure:  aws.String("json"),
-		Message:           aws.String(string(bytes.TrimSuffix(b.Bytes(), []byte("\n")))),
+		Message:           aws.String(string(doc)),
 		MessageAttributes: map[string]types.MessageAttributeValue{},
 	}
 	set := func(name, value string) {

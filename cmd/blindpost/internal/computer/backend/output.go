@@ -1,7 +1,6 @@
 package backend
 
 import (
-	"bytes"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -9,6 +8,8 @@ import (
 	"time"
 	"unicode/utf16"
 	"unicode/utf8"
+
+	"blindpost/internal/util/rawjson"
 )
 
 // maxUnwritten bounds the bytes of the responses that a program has not read.
@@ -91,14 +92,12 @@ func (o *output) close(patience time.Duration) error {
 
 // encodeLine writes only ASCII. A program may decode its pipe by the locale, and Node also ends a line at U+2028.
 func encodeLine(r response) ([]byte, error) {
-	var doc bytes.Buffer
-	e := json.NewEncoder(&doc)
-	e.SetEscapeHTML(false)
-	if err := e.Encode(r); err != nil {
+	doc, err := rawjson.Marshal(r)
+	if err != nil {
 		return nil, fmt.Errorf("failed to encode a response: %w", err)
 	}
-	line := make([]byte, 0, doc.Len())
-	for _, c := range doc.String() {
+	line := make([]byte, 0, len(doc)+1)
+	for _, c := range string(doc) + "\n" {
 		if c < utf8.RuneSelf {
 			line = append(line, byte(c))
 			continue

@@ -11,6 +11,8 @@ import (
 	"maps"
 	"slices"
 	"unicode/utf8"
+
+	"blindpost/internal/util/rawjson"
 )
 
 const version = "2.0"
@@ -75,7 +77,7 @@ func parseRequest(line []byte) (r request, _ error) {
 		return r, invalid(codeParse, "the line must be UTF-8")
 	case !json.Valid(line):
 		return r, invalid(codeParse, "the line must be one JSON value"+syntaxPosition(line))
-	case errors.Is(err, errNoObject):
+	case errors.Is(err, rawjson.ErrNoObject):
 		return r, invalid(codeRequest, "a request must be one JSON object, and not a batch")
 	case err != nil:
 		return r, invalid(codeRequest, err.Error())
@@ -103,29 +105,18 @@ func syntaxPosition(line []byte) string {
 	return fmt.Sprintf(", but is malformed near byte %d", syntax.Offset)
 }
 
-var errNoObject = errors.New("not a JSON object")
-
 // membersOf splits an object. With an error it returns the members before the fault. Unlike decoding into a struct, it
 // keeps the case of names, and refuses a repeated one.
 func membersOf(object []byte) (map[string]json.RawMessage, error) {
 	members := map[string]json.RawMessage{}
-	d := json.NewDecoder(bytes.NewReader(object))
-	if token, err := d.Token(); err != nil || token != json.Delim('{') {
-		return members, errNoObject
-	}
-	for d.More() {
-		token, err := d.Token()
-		name, isName := token.(string)
-		var value json.RawMessage
-		if err != nil || !isName || d.Decode(&value) != nil {
-			return members, errNoObject
-		}
+	err := rawjson.Split(object, func(name string, value []byte) error {
 		if members[name] != nil {
-			return members, fmt.Errorf("%.40q must be given only once", name)
+			return fmt.Errorf("%.40q must be given only once", name)
 		}
-		members[name] = value
-	}
-	return members, nil
+		members[name] = bytes.Clone(value)
+		return nil
+	})
+	return members, err
 }
 
 // params are the parameters of a call. A method reads each one that it knows, and then calls check.
@@ -141,7 +132,7 @@ func parseParams(raw json.RawMessage) (*params, error) {
 	}
 	members, err := membersOf(raw)
 	switch {
-	case errors.Is(err, errNoObject):
+	case errors.Is(err, rawjson.ErrNoObject):
 		return nil, invalid(codeParams, "params must be an object, with the parameters by name")
 	case err != nil:
 		return nil, invalid(codeParams, err.Error())

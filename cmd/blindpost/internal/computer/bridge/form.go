@@ -1,7 +1,6 @@
 package bridge
 
 import (
-	"encoding/json"
 	"io"
 	"mime"
 	"mime/multipart"
@@ -10,6 +9,7 @@ import (
 	"strings"
 
 	"blindpost/cmd/blindpost/internal/computer/readable"
+	"blindpost/internal/util/rawjson"
 )
 
 // maxFormFields bounds the memory for a form of tiny fields.
@@ -61,10 +61,9 @@ func readParts(parts *multipart.Reader) (fields []formField, ok bool) {
 // objectOf converts a form, so that one function shows both forms and JSON.
 func (m *message) objectOf(fields []formField) *object {
 	var doc strings.Builder
-	encoder := json.NewEncoder(&doc)
-	encoder.SetEscapeHTML(false)
 	writeString := func(text string) {
-		_ = encoder.Encode(clipText(m.decode([]byte(text)), readable.CutMark)) // a string always has JSON
+		quoted, _ := rawjson.Marshal(clipText(m.decode([]byte(text)), readable.CutMark)) // a string always has JSON
+		doc.Write(quoted)
 	}
 	doc.WriteString("{")
 	for i, f := range fields {

@@ -7,6 +7,7 @@ import (
 	"hash/crc32"
 
 	"blindpost/internal/app/inbox"
+	"blindpost/internal/util/rawjson"
 )
 
 // The outbox is one file: a header line, one line for each record, and a trailer.
@@ -99,7 +100,7 @@ func encodeRecords(change inbox.Change) (lines []byte, _ error) {
 	}
 	for i, record := range records {
 		record.More = i < len(records)-1
-		doc, err := encodeCompact(record)
+		doc, err := rawjson.Marshal(record)
 		if err != nil {
 			return nil, err
 		}
@@ -110,15 +111,6 @@ func encodeRecords(change inbox.Change) (lines []byte, _ error) {
 
 func recordPrefix(doc []byte) []byte {
 	return fmt.Appendf(nil, recordStart+`%08x","record":`, crc32.ChecksumIEEE(doc))
-}
-
-// encodeCompact leaves out the escapes for HTML, which take six bytes for one.
-func encodeCompact(v any) ([]byte, error) {
-	var doc bytes.Buffer
-	encoder := json.NewEncoder(&doc)
-	encoder.SetEscapeHTML(false)
-	err := encoder.Encode(v)
-	return bytes.TrimSpace(doc.Bytes()), err
 }
 
 // decodeRecord reads the record with which a text begins. Its length is 0 if there is no intact one.
