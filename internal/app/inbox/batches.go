@@ -14,6 +14,8 @@ const (
 	// maxAhead is how many notifications may be waiting before one with a waiting caller overtakes the queued ones. It
 	// applies when they cannot all share one message.
 	maxAhead = 10
+	// loopBacklog is the backlog, by [weightOf], beyond which other sources overtake a source.
+	loopBacklog = MaxQueuedBytes / 10
 )
 
 // waitingNotes returns the notifications that have not left for a phone, oldest first.
@@ -57,21 +59,45 @@ func withPredecessors(waiting []*target, isChosen func(*target) bool) []*target 
 	return kept
 }
 
-// aheadOfLoop reports whether a source beyond its share has a backlog, and returns the notifications that may overtake it.
+// aheadOfLoop reports whether a loop has a backlog, and returns the notifications that may overtake it.
 // Those with the same Source keep their place unless they are more urgent, because "Up" must follow "Down".
 func aheadOfLoop(p *phone, waiting []*target) (ahead []*target, hasLoop bool) {
 	if !isBacklog(p, waiting) {
 		return nil, false
 	}
-	i := firstToGo(waiting, outboxShare, func(t *target) (stream, int) { return t.call.note.stream, weightOf(t.call.note.size) })
-	if i < 0 {
+	loop := findLoop(waiting)
+	if loop == nil {
 		return nil, false
 	}
-	loop := waiting[i].call.note
 	return withPredecessors(waiting, func(t *target) bool {
 		n := t.call.note
 		return hasCaller(t) || n.Source != loop.Source || n.stream.rank > loop.stream.rank
 	}), true
+}
+
+// findLoop looks for the source and title that hold the most, and more than loopBacklog. It returns their oldest
+// notification of the lowest priority, or nil. Of two that hold the same, it takes the one with the newest notification.
+func findLoop(waiting []*target) *note {
+	type holding struct {
+		weight int
+		first  *note
+	}
+	held := map[[2]uint64]holding{}
+	largest := holding{weight: loopBacklog + 1}
+	for _, t := range waiting {
+		n := t.call.note
+		key := [2]uint64{n.stream.source, n.stream.title}
+		h := held[key]
+		if h.first == nil || n.stream.rank < h.first.stream.rank {
+			h.first = n
+		}
+		h.weight += weightOf(n.size)
+		held[key] = h
+		if h.weight >= largest.weight {
+			largest = h
+		}
+	}
+	return largest.first
 }
 
 // withoutBacklog lets notifications with a waiting caller overtake a backlog of queued ones. It also returns those of

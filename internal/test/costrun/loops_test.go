@@ -2,8 +2,10 @@ package costrun
 
 import (
 	"context"
+	"crypto/sha256"
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -137,17 +139,29 @@ func (s *scene) loopBesideOthers(pushes *pushLog) {
 	}
 }
 
+// A paced source still sends some new texts at once, which costs the most if every text is new.
 func TestLoopingNotify(t *testing.T) {
-	priceStates(t, []waitingState{{"every two seconds", loopShare, variant{}, func(s *scene) {
-		in := s.inboxOf(s.newHousehold(0, nil))
-		n := 0
-		s.every(2*time.Second, func() {
-			n++
-			if _, err := in.NotifyOrPace(s.ctx, motion(n), inbox.Options{}); err != nil && s.ctx.Err() == nil {
-				s.t.Errorf("NotifyOrPace = %v, want nil", err)
-			}
-		})
-	}}})
+	var states []waitingState
+	for name, text := range map[string]func(n int) string{
+		"one text":       func(int) string { return "Somebody is at the gate." },
+		"two texts":      func(n int) string { return []string{"Up", "Down"}[n%2] },
+		"a progress bar": func(n int) string { return strings.Repeat("#", n%40) },
+		"changing ids":   func(n int) string { return fmt.Sprintf("Job %x", sha256.Sum224(fmt.Append(nil, n))) },
+	} {
+		states = append(states, waitingState{name, loopShare, variant{}, func(s *scene) {
+			in := s.inboxOf(s.newHousehold(0, nil))
+			n := 0
+			s.every(2*time.Second, func() {
+				n++
+				next := motion(n)
+				next.Body = text(n)
+				if _, err := in.NotifyOrPace(s.ctx, next, inbox.Options{}); err != nil && s.ctx.Err() == nil {
+					s.t.Errorf("NotifyOrPace = %v, want nil", err)
+				}
+			})
+		}})
+	}
+	priceStates(t, states)
 }
 
 // These loops keep their rate, so ten minutes stand for the day.

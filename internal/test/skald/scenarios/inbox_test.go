@@ -118,6 +118,9 @@ type webApp struct {
 	notes   []string
 }
 
+// anAlarm is what a webApp reads of an alarm, which it does not decrypt.
+const anAlarm = "an alarm"
+
 // app pairs a phone with a push token, lets it announce its features, and disconnects it.
 func (d *computer) app() *webApp {
 	w := d.w
@@ -146,6 +149,13 @@ func (a *webApp) handle(_ context.Context, e skald.Event) {
 	switch e := e.(type) {
 	case skald.Connected, skald.PresenceChange:
 		a.send(inboxtest.Connected())
+	case skald.Dropped:
+		var alarm interface{ SealedAlarm() skald.Sealed }
+		if errors.As(e.Err, &alarm) {
+			a.notesMu.Lock()
+			defer a.notesMu.Unlock()
+			a.notes = append(a.notes, anAlarm)
+		}
 	case skald.Message:
 		replies, err := a.Receive(string(e.Payload.Kind), e.Payload.Body)
 		var n skald.Notification

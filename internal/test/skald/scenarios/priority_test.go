@@ -1,8 +1,6 @@
 package scenarios
 
 import (
-	"context"
-	"fmt"
 	"slices"
 	"strconv"
 	"testing"
@@ -18,8 +16,8 @@ import (
 )
 
 // expendableWith lets the relay evict a message from a full mailbox, and sets its priority. Messages that a
-// newer one of their topic has replaced are evicted first, then transient ones, and then the rest by rising
-// priority.
+// newer one of their topic has replaced are evicted first, then transient ones, and then, without sources, the rest
+// by rising priority.
 func expendableWith(p skaldpb.Priority) hint {
 	return func(e *skaldpb.Entry) {
 		e.Expendable = true
@@ -93,48 +91,23 @@ func TestRoutineMessagesRingAndTakeOnePlaceAmongAlarms(t *testing.T) {
 	}, mailboxOf(3))
 }
 
-// The mailbox holds 200 messages, so 31 of these 231 are evicted. Note 100 has low priority.
+// The mailbox holds 200 messages, so 31 of these 231 are evicted. The one of low priority counts only as ten.
 func TestAnAlarmOutlasts230RoutineNotifications(t *testing.T) {
 	shortform.Skip(t)
-	for _, tc := range []struct {
-		name      string
-		sources   int
-		isEvicted func(note int) bool
-	}{
-		{"sources within their shares lose the low one and the oldest", 5, func(note int) bool { return note == 100 || note < 30 }},
-		{"one source loses the oldest beyond its share of 50", 1, func(note int) bool { return 50 <= note && note <= 80 }},
-	} {
-		t.Run(tc.name, func(t *testing.T) {
-			inBubble(t, func(t *testing.T, w *world) {
-				d := w.computer(w.binary(), &skald.MemoryStore{})
-				phone := d.app()
-				notify := func(n inbox.Notification) {
-					c := d.call(time.Minute, func(ctx context.Context, o inbox.Options) (bool, error) {
-						return false, inbox.Of(d).Notify(ctx, n, o)
-					})
-					w.Sleep(3 * time.Second)
-					w.wantCall(c, succeeded)
-				}
-				notify(inbox.Notification{Body: "alarm", Priority: inbox.PriorityHigh})
-				want := []string{"alarm"}
-				for i := range 230 {
-					n := inbox.Notification{Source: fmt.Sprint("job", i%tc.sources), Body: fmt.Sprint("note ", i)}
-					if i == 100 {
-						n.Priority = inbox.PriorityLow
-					}
-					notify(n)
-					if !tc.isEvicted(i) {
-						want = append(want, n.Body)
-					}
-				}
-
-				phone.wake()
-				if got := phone.read(); !slices.Equal(got, want) {
-					t.Errorf("the phone reads %q, want %q", got, want)
-				}
-			})
-		})
-	}
+	inBubble(t, func(t *testing.T, w *world) {
+		d := w.computer(w.binary(), &skald.MemoryStore{})
+		phone := d.app()
+		want := d.notifyAll(
+			series{count: 1, priority: inbox.PriorityHigh},
+			series{count: 100, lost: 31},
+			series{count: 1, priority: inbox.PriorityLow},
+			series{count: 129},
+		)
+		phone.wake()
+		if got := phone.read(); !slices.Equal(got, want) {
+			t.Errorf("the phone reads %q, want %q", got, want)
+		}
+	})
 }
 
 func TestTheLibrarySubmitsWithAPriority(t *testing.T) {

@@ -12,13 +12,14 @@ import (
 // The model of a full mailbox, written from "A full mailbox" in docs/spec/skald-extension.md.
 
 // hints tell the relay which of a sender's stored messages it may evict from a full mailbox. An expendable
-// message makes room for a newer expendable or transient one, lowest priority first. A transient message makes
-// room for any newer one. A message with a topic is replaced by a newer one of the same topic. The hints about
-// pushes are not simulated.
+// message makes room for a newer expendable or transient one, as its source, title and priority decide. A transient
+// message makes room for any newer one. A message with a topic is replaced by a newer one of the same topic. The hints
+// about pushes are not simulated.
 type hints struct {
 	expendable, transient bool
 	topic                 uint64
 	priority              skaldpb.Priority
+	source, title         uint32
 }
 
 // drawHints chooses the hints of a stored message, if the schedule has hints.
@@ -31,6 +32,8 @@ func (w *world) drawHints() hints {
 	if r.IntN(4) == 0 {
 		h.topic = 1 + r.Uint64N(2)
 	}
+	h.source = r.Uint32N(3)
+	h.title = r.Uint32N(2)
 	return h
 }
 
@@ -39,13 +42,16 @@ func (h hints) writeTo(e *skaldpb.Entry) {
 	e.Transient = h.transient
 	e.Topic = h.topic
 	e.Priority = h.priority
+	e.Source = h.source
+	e.Title = h.title
 	if h.priority != skaldpb.Priority_PRIORITY_LOW {
 		e.Tag = e.GetId() // so that a mailbox has both tracked and untracked messages
 	}
 }
 
 func (h hints) String() string {
-	return fmt.Sprintf("{expendable %t, transient %t, topic %d, %v}", h.expendable, h.transient, h.topic, h.priority)
+	return fmt.Sprintf("{expendable %t, transient %t, topic %d, %v, source %d, title %d}",
+		h.expendable, h.transient, h.topic, h.priority, h.source, h.title)
 }
 
 // evictionClass says when a message leaves a full mailbox: the lower, the sooner.
@@ -54,9 +60,7 @@ type evictionClass int
 const (
 	classReplaced evictionClass = iota
 	classTransient
-	classLow
-	classNormal
-	classHigh
+	classExpendable
 	classStays
 )
 
@@ -71,13 +75,58 @@ func (e *entry) classFor(next *message, replacers []*entry) evictionClass {
 		return classTransient
 	case !h.expendable || (!next.hints.expendable && !next.hints.transient):
 		return classStays
-	case h.priority == skaldpb.Priority_PRIORITY_LOW:
-		return classLow
-	case h.priority == skaldpb.Priority_PRIORITY_HIGH:
-		return classHigh
 	}
-	return classNormal
+	return classExpendable
 }
+
+// weight is what a message counts in its queue.
+func (h hints) weight() int {
+	switch h.priority {
+	case skaldpb.Priority_PRIORITY_LOW:
+		return 100
+	case skaldpb.Priority_PRIORITY_HIGH:
+		return 1
+	}
+	return 10
+}
+
+// firstExpendable returns the message that leaves first, if all that give way are of classExpendable.
+func firstExpendable(oldestFirst []*entry) *entry {
+	// likes returns the entries that have the same key as e.
+	likes := func(entries []*entry, e *entry, key func(hints) any) []*entry {
+		return slices.DeleteFunc(slices.Clone(entries), func(o *entry) bool { return key(o.msg.hints) != key(e.msg.hints) })
+	}
+	oldestWithMost := func(entries []*entry, score func(*entry) int) *entry {
+		return slices.MaxFunc(entries, func(a, b *entry) int { return score(a) - score(b) })
+	}
+	if !slices.ContainsFunc(oldestFirst, func(e *entry) bool { return e.msg.hints.source != 0 }) {
+		return oldestWithMost(oldestFirst, func(e *entry) int { return e.msg.hints.weight() })
+	}
+	byQueue := func(h hints) any { return hints{source: h.source, priority: h.priority} }
+	first := oldestWithMost(oldestFirst, func(e *entry) int { return len(likes(oldestFirst, e, byQueue)) * e.msg.hints.weight() })
+	queue := likes(oldestFirst, first, byQueue)
+
+	titles := map[uint32]int{}
+	for _, e := range queue {
+		titles[e.msg.hints.title]++
+	}
+	repeats := func(e *entry) int { return titles[e.msg.hints.title] }
+	if commonest := oldestWithMost(queue, repeats); repeats(commonest) > max(10, len(titles)) {
+		return commonest
+	}
+	return first
+}
+
+// mayLeaveFirst reports whether e is the firstExpendable of seen together with some of unsure. Whether the relay has
+// seen an expired message depends on its clock, and changes the weight of that message's queue.
+func (e *entry) mayLeaveFirst(seen, unsure []*entry) bool {
+	if len(unsure) == 0 {
+		return firstExpendable(slices.SortedFunc(slices.Values(seen), bySeq)) == e
+	}
+	return e.mayLeaveFirst(seen, unsure[1:]) || e.mayLeaveFirst(append(slices.Clip(seen), unsure[0]), unsure[1:])
+}
+
+func bySeq(a, b *entry) int { return cmp.Compare(a.seq, b.seq) }
 
 // storedBy returns the stored messages of a sender, oldest first, and those of them that have never expired.
 // The relay has certainly seen the latter, and may have seen all.
@@ -87,7 +136,7 @@ func (box *mailbox) storedBy(sender *peer) (all, unexpired []*entry) {
 			all = append(all, e)
 		}
 	}
-	slices.SortFunc(all, func(a, b *entry) int { return cmp.Compare(a.seq, b.seq) })
+	slices.SortFunc(all, bySeq)
 	return all, slices.DeleteFunc(slices.Clone(all), (*entry).expired)
 }
 
@@ -104,8 +153,8 @@ func (w *world) needRoom(t *engine.Task, e *entry) []*message {
 	})
 }
 
-// supersedes reports whether a task may drop e by the rule "superseded": e is the oldest message of the
-// first class that gives way to a new one of the same sender.
+// supersedes reports whether a task may drop e by the rule "superseded": e is the first to leave of the
+// first class that gives way to a new message of the same sender.
 func (w *world) supersedes(t *engine.Task, e *entry) bool {
 	if !e.stored() || e.msg == nil {
 		return false
@@ -115,9 +164,24 @@ func (w *world) supersedes(t *engine.Task, e *entry) bool {
 		class := e.classFor(next, all)
 		leavesSooner := func(o *entry) bool {
 			other := o.classFor(next, unexpired)
-			return other < class || (other == class && o.seq < e.seq)
+			return other < class || (other == class && class != classExpendable && o.seq < e.seq)
 		}
-		return next.from == e.msg.from && class != classStays && !slices.ContainsFunc(unexpired, leavesSooner)
+		if next.from != e.msg.from || class == classStays || slices.ContainsFunc(unexpired, leavesSooner) {
+			return false
+		}
+		if class != classExpendable {
+			return true
+		}
+		seen := []*entry{e}
+		var unsure []*entry
+		for _, o := range all {
+			if o.msg.hints.expendable && o.expired() {
+				unsure = append(unsure, o)
+			} else if o.msg.hints.expendable {
+				seen = append(seen, o)
+			}
+		}
+		return e.mayLeaveFirst(seen, unsure)
 	})
 }
 

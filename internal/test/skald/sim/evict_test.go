@@ -58,6 +58,7 @@ func TestFaultsOfAFullMailbox(t *testing.T) {
 	shortform.Skip(t)
 	findPlanted(t, allGiveHints, []planted{
 		{engine.Mutation{Name: "no-priorities", Table: misreadsEntries(func(a table.Attrs) { delete(a, "pr") })}, "has not been delivered"},
+		{engine.Mutation{Name: "no-sources", Table: misreadsEntries(func(a table.Attrs) { delete(a, "so") })}, "has not been delivered"},
 		{engine.Mutation{Name: "no-topics", Table: misreadsEntries(func(a table.Attrs) { delete(a, "tp") })}, "has not been delivered"},
 		{engine.Mutation{Name: "all-are-expendable", Table: misreadsEntries(func(a table.Attrs) { a["x"] = table.Number(1) })}, "has not been delivered"},
 		{engine.Mutation{Name: "none-is-expendable", Table: misreadsEntries(func(a table.Attrs) { delete(a, "x") })}, "had to give way"},

@@ -63,7 +63,7 @@ func compareQueueing(b *testing.B, n inbox.Notification, phones int, isConnected
 }
 
 // BenchmarkQueueSources compares a full outbox of 1,000 sources with one of a single source. Each new notification evicts
-// one of low priority, so the outbox works out the shares each time.
+// one of low priority, so the outbox weighs its sources each time.
 func BenchmarkQueueSources(b *testing.B) {
 	const measured = 100
 	var took [2]time.Duration
