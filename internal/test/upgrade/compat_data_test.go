@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -19,6 +20,29 @@ import (
 func TestCompatDatabase(t *testing.T) {
 	eachUpgrade(t, sinceFirst, func(t *testing.T, _ release, old, now string) {
 		wantNone(t, databaseBreaks(t, old, now, func(*site) {}))
+	})
+}
+
+// A host bills by the label, the generation and the total of messages, so an upgrade must change none of them.
+func TestCompatDatabaseKeepsTheTotals(t *testing.T) {
+	eachUpgrade(t, sinceTotals, func(t *testing.T, _ release, old, now string) {
+		s := newSite(t)
+		wantNone(t, breaksOf(t, func(t testing.TB) {
+			id := "skald/" + agent.Namespace().Hex()
+			billed := func(binary string) []string {
+				list := execute(s.dir, nil, binary, "admin", "list", "--json", "--data-dir", s.dir).stdout
+				return captures(`("(?:label|generation|messages_total)": ?[^,}\s]+)`, list)
+			}
+			s.serve(t, old, "--admitted", id)
+			execute(s.dir, nil, old, "admin", "admit", id, "--label", "bakery", "--data-dir", s.dir)
+			s.peers(t).skaldBefore()
+			before := billed(old)
+			s.stop(os.Kill)
+			s.serve(t, now, "--admitted", id)
+			if after := billed(now); len(before) != 3 || !slices.Equal(after, before) {
+				t.Errorf("admin list had %q, and has %q, want the same label, generation and total", before, after)
+			}
+		}))
 	})
 }
 

@@ -57,6 +57,7 @@ const (
 	sinceNpm      = "v0.7.0"
 	sinceRenew    = "v0.16.0" // with warnings of expiry
 	sinceCheckIns = "v0.17.0" // those that wait for the relay
+	sinceTotals   = "v0.18.0" // with labels that admit nobody
 )
 
 func (r release) isBefore(version string) bool { return semver.Compare(r.version, version) < 0 }
