@@ -117,3 +117,11 @@ func TestNoAlarmIsConfirmedWithoutTheRelay(t *testing.T) {
 		}
 	}
 }
+
+func TestAnAlarmMayBeCalledLikeGotifysRoute(t *testing.T) {
+	b := newBench(1)
+	w := b.do("POST /home/message\nIn: 2h\n\n" + `{"message":"It is silent"}`)
+	if _, isKept := b.kept["home/message"]; !isKept || len(b.sent) > 0 {
+		t.Errorf("the answer is %s, and the alarms are %+v, want the alarm home/message and no notification", w.Body, b.kept)
+	}
+}

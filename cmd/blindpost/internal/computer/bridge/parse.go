@@ -48,7 +48,8 @@ func parse(t target, header http.Header, query url.Values, body *body) (*message
 	m := &message{charset: charsetOf(header)}
 	p := m.readParameters(header, query)
 	p["topic"] = t.topic
-	p["sequence-id"] = cmp.Or(t.sequenceID, p["sequence-id"])
+	idInParameter := p["sequence-id"]
+	p["sequence-id"] = cmp.Or(t.sequenceID, idInParameter)
 	p["message"] = strings.ReplaceAll(p["message"], `\n`, "\n") // a header has no line breaks
 	// Alertmanager's own JSON would be no text for an alarm, and its last call is no sign of life.
 	if p.isCheckIn() && p["template"] == "" && strings.HasPrefix(header.Get("User-Agent"), "Alertmanager/") {
@@ -57,6 +58,9 @@ func parse(t target, header http.Header, query url.Values, body *body) (*message
 	inParameter := p["message"]
 	if refused := m.readContent(p, body); refused != nil {
 		return nil, refused
+	}
+	if t.sequenceID != "" && !p.isCheckIn() && m.hasGotifyContent(body.request, query, p["message"]) {
+		p["sequence-id"] = idInParameter // or each of Gotify's messages would replace the one before
 	}
 	if refused := p.check(); refused != nil {
 		return nil, refused

@@ -139,15 +139,33 @@ func TestGotifyWithEachCredential(t *testing.T) {
 	for credential, member := range map[string]string{
 		onlyGotify: `"appid":1`,
 		"?token=" + testToken + "\nAuthorization:": `"appid":1`,
-		gotifyKey: `"topic":"message"`, // with Bearer, as Proxmox sends it
-		"":        `"topic":"message"`,
+		gotifyKey: `"event":"message"`, // with Bearer, as Proxmox sends it
+		"":        `"event":"message"`,
 	} {
-		for request, want := range requests {
-			want.Source = "message"
-			if answer := newBench(1).wantSent(t, "POST /message"+credential+request, want); !strings.Contains(answer, member) {
-				t.Errorf("with %q the answer is %s, want it to contain %s", credential, answer, member)
+		// A double slash comes from a base address that ends in one.
+		for path, source := range map[string]string{"/message": "message", "//message": "message", "/series/message": "series", "/series//message": "series"} {
+			for request, want := range requests {
+				want.Source = source
+				if answer := newBench(1).wantSent(t, "POST "+path+credential+request, want); !strings.Contains(answer, member) {
+					t.Errorf("with %q the answer to %s is %s, want it to contain %s", credential, path, answer, member)
+				}
 			}
 		}
+	}
+}
+
+func TestMessageIsASequenceIDUnlessGotifySendsIt(t *testing.T) {
+	const object = "\n\n" + `{"message":"m"}`
+	for request, key := range map[string]string{
+		"POST /series/message" + object:          "",
+		"POST /series/message/" + object:         "",
+		"POST /series/message?message=m":         "",
+		"POST /series/message?sid=copy" + object: "series/copy",
+		"POST /series/message\n\nm":              "series/message",
+		"POST /series/message" + asForm + "m":    "series/message",
+		"PUT /series/message" + object:           "series/message",
+	} {
+		newBench(1).wantSent(t, request, inbox.Notification{Source: "series", Body: "m", Replace: key})
 	}
 }
 
@@ -165,6 +183,11 @@ func TestGotifysAnswers(t *testing.T) {
 		{"POST /message" + onlyGotify + "\n\n" + `{"title":"t"}`, badRequest + "message must"},
 		{"POST /message" + onlyGotify + "\n\n" + `{"message":"m",}`, badRequest + "column 15"},
 		{"POST /message" + onlyGotify + asForm + "message=m&priority=high", badRequest + "priority must"},
+		{"POST /my.app/message?message=m" + onlyGotify, badRequest + "topic invalid"},
+		{"POST /a/b/message?message=m" + onlyGotify, `"errorCode":404`},
+		{"POST /v1/message?message=m" + onlyGotify, `"errorCode":404`},
+		{"POST /series/message?token=wrong&message=m\nAuthorization:", `"errorCode":401`},
+		{"PUT /series/message?message=m" + onlyGotify, `"code":40101`},
 		{"POST /message?token=wrong&message=m\nAuthorization:", `"errorCode":401`},
 		{"POST /message?token=\nAuthorization:", `"code":40101`},
 		{"POST /nas?token=" + testToken + onlyGotify, `"code":40101`},
