@@ -34,7 +34,9 @@ func execute(child *exec.Cmd, p program, e cli.Env, signals chan os.Signal, mayR
 	s, err := connectStreams(child, e)
 	if mayReadBack {
 		for _, d := range s.direct {
-			d.unreadable = d.markStart()
+			if !d.isProduct {
+				d.unreadable = d.markStart()
+			}
 		}
 	}
 	if err != nil {

@@ -11,8 +11,12 @@ import (
 // isNullDevice takes every character device for NUL, because Windows gives devices no identity to compare.
 func isNullDevice(info fs.FileInfo) bool { return info.Mode()&fs.ModeCharDevice != 0 }
 
-// appends is always true, because the shells of Windows either truncate a file or write at its end.
-func appends(*os.File) bool { return true }
+// appends goes by the size. The shells of Windows either truncate a file or write at its end, and the handle need not
+// show which: for >>, cmd only moves its offset. So an empty file does not count, because it may be a job's product.
+func appends(file *os.File) bool {
+	info := stat(file)
+	return info != nil && info.Size() > 0
+}
 
 // duplicateIfReadable returns nil, because a read on Windows moves the offset that the job writes at.
 func duplicateIfReadable(*os.File) *os.File { return nil }
