@@ -45,6 +45,7 @@ func (c Client) NotifyOrQueue(ctx, waiting context.Context, n inbox.Notification
 	receipt, err := c.Notify(queueing, n, o)
 	switch {
 	case receipt.Queued:
+		receipt.fellBack = true
 		warn(ipc.Warning{Problem: inbox.Delayed, Text: cause.Error() + "; the notification waits in the outbox"})
 	case !errors.Is(err, errNotKept):
 	case errors.Is(cause, ipc.ErrUnknown), errors.Is(err, ipc.ErrUnknown):
