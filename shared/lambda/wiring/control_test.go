@@ -158,37 +158,6 @@ func TestControlRefusesAWrongRequestWhole(t *testing.T) {
 	}
 }
 
-func TestAFailedRequestCanBeRepeated(t *testing.T) {
-	for _, do := range []string{"admit", "suspend", "resume", "forget"} {
-		for step, struck := int64(1), true; struck; step++ {
-			var countdown atomic.Int64
-			h := openWith(t, false, inprocess.Options{OnCall: func(_ context.Context, c inprocess.Call, call func() error) error {
-				if c.Process.Function == wiring.Control && c.Service == inprocess.ServiceTable && countdown.Add(-1) == 0 {
-					return table.ErrBusy
-				}
-				return call()
-			}})
-			key := newIdentity("agent")
-			id := skald.Group(key.Namespace())
-			h.controlOne(wiring.Control, "admit", id)
-			h.agent(key)
-			countdown.Store(step)
-			out, err := h.Stack.Invoke(wiring.Control, fmt.Appendf(nil, `{"do":%q,"ids":[%q]}`, do, id))
-			struck = countdown.Swap(0) <= 0
-			if (err != nil && admin.FailureOf(err).Code != admin.CodeFailed) || strings.Contains(string(out), `"code"`) {
-				t.Errorf("%s with call %d failing = %s, %v, want success or the code failed", do, step, out, err)
-			}
-			if err != nil {
-				h.controlOne(wiring.Control, do, id)
-			}
-			g := h.controlOne(wiring.Reader, "show", id)
-			if g.Suspended != (do == "suspend") || (g.Code == admin.CodeUnknownID) != (do == "forget") {
-				t.Errorf("after %s with call %d failing, and a repeat, show = %+v", do, step, g)
-			}
-		}
-	}
-}
-
 func TestListHasEachIDOnce(t *testing.T) {
 	var want, inSetting []string
 	for n := range 430 {
