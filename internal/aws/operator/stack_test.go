@@ -1,14 +1,21 @@
 package operator
 
 import (
+	"context"
 	"fmt"
 	"log/slog"
+	"slices"
 	"testing"
+	"time"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 
+	"blindpost/shared/lambda/wiring"
+	"blindpost/shared/relay/admin"
 	"blindpost/shared/relay/core"
 	"blindpost/shared/settings"
+	"blindpost/shared/table"
+	"blindpost/shared/table/mem"
 )
 
 // The functions of v0.0.1 have these variables.
@@ -49,4 +56,36 @@ func TestOpenFillsTheGapsOfAnOlderStack(t *testing.T) {
 			t.Errorf("Open(%v) has the modes, throttles and brake %q, want %q", variables, got, want)
 		}
 	}
+}
+
+func TestStoredRulesAreIgnoredWithoutTheSettingQuota(t *testing.T) {
+	items := mem.New(time.Now)
+	open := func(quota string) *Stack {
+		v, err := wiring.Load([]string{
+			"BLINDPOST_TABLE=t", "BLINDPOST_INGRESS_QUEUE_URL=https://sqs.example.org/0/ingress.fifo", "BLINDPOST_QUOTA=" + quota,
+		}, wiring.Sweeper)
+		if err != nil {
+			t.Fatal(err)
+		}
+		backend := wiring.AWSWith(v, aws.Config{Region: "eu-central-1"})
+		backend.Table = func(context.Context) (table.Table, error) { return items, nil }
+		backend.Log = slog.New(slog.DiscardHandler)
+		return &Stack{app: wiring.New(v, backend)}
+	}
+	wantIgnored := func(quota string, want ...string) {
+		t.Helper()
+		if got, err := open(quota).IgnoredQuotaRules(t.Context()); err != nil || !slices.Equal(got, want) {
+			t.Errorf("IgnoredQuotaRules with quota=%s = %q, %v, want %q", quota, got, err, want)
+		}
+	}
+	wantIgnored("")
+	a, err := open("members=0").Admin(t.Context())
+	if err == nil {
+		_, err = a.Quota(t.Context(), admin.Request{Rules: "members=3,pro:members=9"})
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	wantIgnored("members=0")
+	wantIgnored("", "members=3", "pro:members=9")
 }

@@ -1,5 +1,5 @@
 // Package wiring assembles the relay for Lambda from the settings in the environment and the AWS
-// clients, and handles the events of the four functions. docs/development/glossary.md defines the terms.
+// clients, and handles the events of the functions. docs/development/glossary.md defines the terms.
 //
 // At startup a function reads and validates its settings with [Load], and calls [New] and
 // [App.Prepare]. It opens no connection until a request needs one.
