@@ -124,6 +124,9 @@ func (c *phonesCommand) list(ctx context.Context) error {
 		if w, is := outdatedSecret(place, phones); is {
 			c.Note("warning: %s", w.Text)
 		}
+		if !c.json {
+			c.adviseUnconfirmed(place, r)
+		}
 	}
 	switch {
 	case err != nil && !errors.Is(err, ipc.ErrNotPaired) && !errors.Is(err, daemon.ErrIncomplete):
@@ -141,6 +144,15 @@ func (c *phonesCommand) list(ctx context.Context) error {
 	return c.printTable(phones)
 }
 
+// adviseUnconfirmed gives the next step for each phone whose pairing may have been cancelled.
+func (c *phonesCommand) adviseUnconfirmed(place statefile.Place, r daemon.Report) {
+	for _, phone := range r.Phones {
+		if problem := stateOf(r, phone).Push; ipc.MayBeCancelled(phone, problem) {
+			c.Note("%s", ipc.Describe(place, inbox.Warning{Problem: problem}, phone))
+		}
+	}
+}
+
 // printTable has a column for passkeys only if a phone has one.
 func (c *phonesCommand) printTable(phones []listedPhone) error {
 	hasPasskeys := slices.ContainsFunc(phones, func(p listedPhone) bool { return p.Passkey != nil })
@@ -155,7 +167,8 @@ func (c *phonesCommand) printTable(phones []listedPhone) error {
 		if i == 0 {
 			printRow("NAME\tPAIRED\tKEY\tLAST CONTACT\tPUSH", "PASSKEY")
 		}
-		columns := fmt.Sprintf("%s\t%s\t%.12s\t%s\t%s", escape.Line(p.Name), localTime(p.PairedAt), p.Key, p.contactWords(), p.pushWords())
+		paired := localTime(p.PairedAt) + p.confirmationWords()
+		columns := fmt.Sprintf("%s\t%s\t%.12s\t%s\t%s", escape.Line(p.Name), paired, p.Key, p.contactWords(), p.pushWords())
 		printRow(columns, p.passkeyWords())
 	}
 	return w.Flush()
@@ -197,7 +210,8 @@ type listedPhone struct {
 	PushFailedAt time.Time `json:"push_failed_at,omitzero"`
 	PushReason   string    `json:"push_reason,omitempty"`
 
-	Passkey *listedPasskey `json:"passkey,omitempty"`
+	Passkey     *listedPasskey `json:"passkey,omitempty"`
+	Unconfirmed bool           `json:"unconfirmed,omitempty"`
 }
 
 func listPhones(r daemon.Report) []listedPhone {
@@ -205,7 +219,8 @@ func listPhones(r daemon.Report) []listedPhone {
 	for _, p := range r.Phones {
 		s := stateOf(r, p)
 		all = append(all, listedPhone{Name: p.Name, Key: p.Key.Hex(), PairedAt: p.PairedAt.UTC(), Online: s.Online, LastContact: s.LastContact.UTC(),
-			Push: cmp.Or(string(s.Push), pushWorks), PushFailedAt: s.FailedAt.UTC(), PushReason: s.Reason, Passkey: listPasskey(p.Passkey)})
+			Push: cmp.Or(string(s.Push), pushWorks), PushFailedAt: s.FailedAt.UTC(), PushReason: s.Reason, Passkey: listPasskey(p.Passkey),
+			Unconfirmed: p.Unconfirmed})
 	}
 	return all
 }
@@ -233,6 +248,13 @@ func (p listedPhone) contactWords() string {
 		return "unknown"
 	}
 	return localTime(p.LastContact)
+}
+
+func (p listedPhone) confirmationWords() string {
+	if p.Unconfirmed {
+		return ", never confirmed"
+	}
+	return ""
 }
 
 func (p listedPhone) failureWords() string {

@@ -179,8 +179,8 @@ func (r *statusReport) addRelayFaults(check daemon.RelayCheck) {
 
 // assess turns what the relay has said into problems, and decides whether anything rings.
 func (r *statusReport) assess(place statefile.Place, reply daemon.Report) {
-	add := func(w inbox.Warning, phone string) {
-		r.Problems = append(r.Problems, ipc.Warning{Problem: w.Problem, Phone: phone, Text: ipc.Describe(place, w, phone)})
+	add := func(w inbox.Warning, phone statefile.Phone) {
+		r.Problems = append(r.Problems, ipc.Warning{Problem: w.Problem, Phone: phone.Name, Text: ipc.Describe(place, w, phone)})
 	}
 	check := reply.Check
 	r.Connected = true
@@ -191,19 +191,19 @@ func (r *statusReport) assess(place statefile.Place, reply daemon.Report) {
 		r.ClockAhead = new(int64(check.ClockOffset.Round(time.Second) / time.Second))
 	}
 	if check.ClockOffset.Abs() > notableOffset {
-		add(inbox.Warning{Problem: inbox.ComputerClock, Offset: check.ClockOffset}, "")
+		add(inbox.Warning{Problem: inbox.ComputerClock, Offset: check.ClockOffset}, statefile.Phone{})
 	}
 	if check.Unsaved != "" {
-		add(inbox.Warning{Problem: inbox.Unsaved, Reason: check.Unsaved}, "")
+		add(inbox.Warning{Problem: inbox.Unsaved, Reason: check.Unsaved}, statefile.Phone{})
 	}
 	for _, phone := range reply.Phones {
 		p := stateOf(reply, phone)
 		if p.Push != "" {
-			add(inbox.Warning{Problem: p.Push, Reason: p.Reason}, phone.Name)
+			add(inbox.Warning{Problem: p.Push, Reason: p.Reason}, phone)
 		}
 		// A wrong clock of this computer is also the cause of its distance from the phone's.
 		if p.ClockOffset.Abs() > notableOffset && (p.ClockOffset+check.ClockOffset).Abs() > notableOffset {
-			add(inbox.Warning{Problem: inbox.PhoneClock, Offset: p.ClockOffset}, phone.Name)
+			add(inbox.Warning{Problem: inbox.PhoneClock, Offset: p.ClockOffset}, phone)
 		}
 		fresh := max(p.ClockOffset.Abs(), check.ClockOffset.Abs()) < skald.Freshness
 		if fresh && (p.Push == "" || p.Online) {
@@ -239,7 +239,7 @@ func (r *statusReport) print(out io.Writer) error {
 		row("Background process", "not running")
 	}
 	for _, p := range r.Phones {
-		row("Phone", "%s: %s, last contact %s%s", p.Name, p.pushPhrase(), p.contactWords(), p.failureWords())
+		row("Phone", "%s: %s, last contact %s%s%s", p.Name, p.pushPhrase(), p.contactWords(), p.failureWords(), p.confirmationWords())
 	}
 	if r.Outbox != nil {
 		row("Outbox", "%v%s", r.Outbox, r.outboxReason())

@@ -7,6 +7,7 @@ import (
 
 	"blindpost/cmd/blindpost/internal/cli/terminal"
 	"blindpost/cmd/blindpost/internal/computer/daemon/ipc"
+	"blindpost/cmd/blindpost/internal/computer/daemon/statefile"
 	"blindpost/internal/app/inbox"
 )
 
@@ -43,7 +44,7 @@ func (s *server) askFailure(err error, approvers []inbox.Key, needed int) error 
 func (s *server) describeObstacle(w inbox.Warning) string {
 	name := s.name(w.Phone)
 	if w.Problem != inbox.CannotShow {
-		return ipc.Describe(s.place, w, name)
+		return ipc.Describe(s.place, w, statefile.Phone{Name: name})
 	}
 	text := fmt.Sprintf("%s needs the current web app for this: if it has an older one, close it completely and open it again", name)
 	if s.place.IsSecret() {

@@ -100,7 +100,7 @@ func (s *server) whyDown() string {
 }
 
 // describe is [ipc.Describe], but names a missing connection as the cause of a delay.
-func (s *server) describe(w inbox.Warning, phone string) string {
+func (s *server) describe(w inbox.Warning, phone statefile.Phone) string {
 	if w.Problem == inbox.Delayed {
 		w.Reason = s.whyDown()
 	}
