@@ -26,15 +26,16 @@ type PairRequest struct {
 	Allow func(ipc.Pairing) (allow, byPerson bool)
 	// ChooseReplaced, if set, returns the name of the phone that the new one replaces, or "".
 	ChooseReplaced func(phone Paired, others []statefile.Phone) string
-	// WillReplace says that the user has made that choice already.
-	WillReplace bool
+	// Replaces is set if the user has made that choice already.
+	Replaces *statefile.Phone
 }
 
 // Paired is a phone that was let in.
 type Paired struct {
 	Name string
-	// Unconfirmed is as in [ipc.Reply].
-	Unconfirmed bool
+	// Unconfirmed, Key and Replaced are as in [ipc.Reply]. An older background process reports no keys.
+	Unconfirmed   bool
+	Key, Replaced skald.PublicKey
 }
 
 // Connect is the first step of [Client.Pair]: it stores the settings if the relay lets this computer in with them.
@@ -51,7 +52,7 @@ func (c Client) Pair(ctx context.Context, req PairRequest) (Paired, error) {
 	switch {
 	case !isCutShort || chosen.newPhone == (skald.PublicKey{}):
 		return phone, err
-	case req.WillReplace || chosen.oldPhone != (skald.PublicKey{}):
+	case req.Replaces != nil || chosen.oldPhone != (skald.PublicKey{}):
 		return c.settleReplacement(context.WithoutCancel(ctx), chosen, err)
 	}
 	return phone, mayBePaired(err)
@@ -68,15 +69,16 @@ func (c Client) pair(ctx context.Context, req PairRequest, chosen *pairChoices) 
 	defer conn.close()
 	for {
 		r, err := conn.next()
-		phone := Paired{Name: r.Phone, Unconfirmed: r.Unconfirmed}
+		phone := Paired{Name: r.Phone, Unconfirmed: r.Unconfirmed, Key: r.Key, Replaced: r.Replaced}
 		var v ipc.Verdict
 		switch {
 		case err != nil || r.Done:
 			return phone, err
 		case r.Pairing != nil:
+			v.Replaces = req.Replaces
 			if v.Allow, v.ByPerson = req.Allow(*r.Pairing); v.Allow && v.ByPerson {
 				chosen.newPhone = r.Pairing.Key
-				v.WillReplace = req.WillReplace
+				v.WillReplace = req.Replaces != nil
 			}
 		case len(r.Phones) > 0:
 			v.Replace = req.ChooseReplaced(phone, r.Phones)
