@@ -4,6 +4,9 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"blindpost/cmd/blindpost/internal/cli"
+	"blindpost/cmd/blindpost/internal/cli/terminal"
 )
 
 func TestFirstScreenFitsATerminal(t *testing.T) {
@@ -42,6 +45,16 @@ func TestHelpBeginsWithAnExample(t *testing.T) {
 			if c.Flags().Lookup(used[1]) == nil {
 				t.Errorf("the example of %s uses%s, which does not exist", c.Name, used[0])
 			}
+		}
+	}
+}
+
+func TestAdviceGetsTheStateForEachCommandThatSharesIt(t *testing.T) {
+	for _, c := range commands() {
+		advice := "`blindpost " + c.Name + "`"
+		got := terminal.WithState(cli.Env{}, "ci.json", advice)
+		if sharesState := c.Group == reach || c.Group == manage; (got != advice) != sharesState {
+			t.Errorf("WithState(%q) = %q, want --state only for a command that reaches or manages phones", advice, got)
 		}
 	}
 }

@@ -29,6 +29,14 @@ func (e Env) StateFile(command string) string {
 	return in(filepath.Join(account.HomeDir, ".config"))
 }
 
+// StateFlags returns the flag that selects a state for the commands that reach a phone, and nil for the default one.
+func (e Env) StateFlags(state string) []string {
+	if state == "" || state == e.StateFile("ask") {
+		return nil
+	}
+	return []string{"--state", state}
+}
+
 // inAnothersHome reports whether a file lies in the home of another account, and is not already this user's.
 // What root created there would lock that user out.
 func inAnothersHome(file, home string) bool {

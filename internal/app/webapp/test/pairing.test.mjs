@@ -9,6 +9,7 @@ import { certFile, computer, startPhone, startRelay, tls, work } from "./app-rig
 import { INTERRUPTED } from "./interrupted-pairing.mjs";
 import { PERMISSION } from "./permission-scenarios.mjs";
 import { pushService } from "./push-service.mjs";
+import { REPLACING } from "./replace-scenarios.mjs";
 import { binary, root, until } from "./rig.mjs";
 import { UNPAIRING } from "./unpair-scenarios.mjs";
 
@@ -151,7 +152,7 @@ await test("pairing", async (t) => {
 // The scenarios mostly wait, so three run at a time, each in a browser of its own.
 // APP_TEST_ONLY is a regular expression that selects them by their titles.
 await test("scenarios", { concurrency: 3 }, async (all) => {
-  const chosen = Object.entries({ ...INTERRUPTED, ...UNPAIRING, ...PERMISSION }).filter(([title]) => title.match(process.env.APP_TEST_ONLY));
+  const chosen = Object.entries({ ...INTERRUPTED, ...UNPAIRING, ...REPLACING, ...PERMISSION }).filter(([title]) => title.match(process.env.APP_TEST_ONLY));
   await Promise.all(chosen.map(([title, scenario]) => all.test(title, { concurrency: 1 }, async (t) => {
     const service = await pushService(tls, 0);
     t.after(service.close);

@@ -208,6 +208,31 @@ const cancelledAround = (isYesFirst) => async (t, { phone, service }) => {
   await tab.close();
 };
 
+/** A closed app cannot tell the computer of the cancel. */
+async function cancelledAndClosed(t, { phone, service }) {
+  const relay = await startRelay(t, "--web-push-hosts", service.host);
+  const laptop = computer(t, relay.url, "laptop");
+  const pairing = await laptop.invite();
+  await phone.permit(relay.app, "granted");
+  const tab = await phone.open(pairing.link);
+  await untilDigits(tab, pairing);
+  await tab.press(".pending button");
+  await tab.press("#unpair-yes");
+  await tab.lacks(".pending");
+  await tab.close();
+  pairing.type("y");
+  assert.equal(await pairing.status(), 0, pairing.output());
+
+  const [{ name }] = await phonesOf(laptop);
+  const advice = new RegExp(`${name} .*has never confirmed the pairing.*open the app.* phones --state \\S+ remove ${name}`);
+  for (const args of [["phones"], ["status"], ["ask", "--timeout", "5s", "Anybody?"]]) {
+    const command = laptop.run(...args);
+    await command.status();
+    assert.match(command.output(), advice);
+    assert.doesNotMatch(command.output(), /allow notifications/);
+  }
+}
+
 /** The old phone is another browser, because the app refuses the link of a computer that it has. */
 async function cancelledReplacement(t, { phone, service }) {
   const relay = await startRelay(t, "--web-push-hosts", service.host);
@@ -531,7 +556,7 @@ async function secondAttempt(t, { phone, service }) {
   await tab.close();
 }
 
-async function answers(tab, laptop) {
+export async function answers(tab, laptop) {
   const ask = laptop.run("ask", "Paired?");
   await tab.approve("Paired?");
   assert.equal(await ask.status(), 0);
@@ -567,6 +592,7 @@ export const UNPAIRING = {
   "cancelling the only pairing at its digits ends the subscription": cancelledPairing,
   "pair fails and leaves no phone if the pairing was cancelled before the yes": cancelledAround(false),
   "pair fails and leaves no phone if the pairing was cancelled just after the yes": cancelledAround(true),
+  "the commands name a phone that has cancelled and closed before the yes": cancelledAndClosed,
   "a replacement that is cancelled leaves the old phone ringing": cancelledReplacement,
   "pair prints the phone's name also if the yes comes just after an attempt to connect": yesAfterAnAttempt,
   "the app names a suspension, until it is lifted": suspension,

@@ -40,7 +40,7 @@ func RunExport(_ context.Context, e cli.Env, args []string) int {
 	}
 	value, phones, err := daemon.Export(place, e.Environ)
 	if err != nil {
-		return c.Fail(1, err)
+		return c.Fail(1, c.Client().WithState(err))
 	}
 	if err := place.RecordExport(); err != nil {
 		c.Note("warning: failed to record the export, so later commands may treat this state as one that was never exported: %v", err)

@@ -27,7 +27,7 @@ func (c *statusCommand) diagnoseOwnRelay(ctx context.Context, r *statusReport) {
 func (c *pairCommand) ownRelayWarnings(ctx context.Context, s statefile.Settings) (warnings []string) {
 	for _, fault := range localrelay.Diagnose(ctx, c.Env, s.Relay, true) {
 		if fault.Kind == localrelay.Unreachable && s.PublicURL == "" {
-			warnings = append(warnings, "Careful, "+fault.Text) // without a full stop, because it may end with a command
+			warnings = append(warnings, "Careful, "+c.WithState(fault.Text)) // without a full stop, because it may end with a command
 		}
 	}
 	return warnings

@@ -134,7 +134,7 @@ func (c *phonesCommand) list(ctx context.Context) error {
 	case errors.Is(err, daemon.ErrIncomplete), err != nil && !c.json:
 		c.Note("%v", err)
 	case len(phones) == 0 && !c.json:
-		c.Note("%v", client.AdviseTrial(ipc.ErrNotPaired))
+		c.Note("%v", client.NotPaired())
 	case unchecked != nil && !c.json:
 		c.Note("the last contact and the push state are unknown: %v", unchecked)
 	}

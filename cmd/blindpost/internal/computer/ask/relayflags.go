@@ -92,9 +92,5 @@ func (c *relayCommand) commandLine(command string, args ...string) string {
 }
 
 func commandLine(c *askcmd.Command, command string, args ...string) string {
-	words := []string{command}
-	if c.State != c.Env.StateFile("ask") {
-		words = append(words, "--state", c.State)
-	}
-	return terminal.Command(append(words, args...)...)
+	return terminal.CommandWithState(c.Env, c.State, command, args...)
 }

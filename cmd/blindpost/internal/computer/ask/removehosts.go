@@ -23,7 +23,7 @@ func (c *phonesCommand) removeWithHosts(ctx context.Context, name string) (statu
 		err = cmp.Or(err, askcmd.PrintJSON(c.Env.Stdout, results))
 	}
 	if err != nil {
-		status = c.Fail(1, err)
+		status = c.Fail(1, c.Client().WithState(err))
 	}
 	if results != nil {
 		c.adviseHosts(name)

@@ -98,7 +98,7 @@ func RunStatus(ctx context.Context, e cli.Env, args []string) int {
 		return c.Misuse(err)
 	}
 	r := statusReport{State: c.State, Phones: []listedPhone{}, Problems: []ipc.Warning{},
-		Hooks: append([]hook.Installation{}, hook.Installed(e)...), Presence: presence.Describe(c.State)}
+		Hooks: append([]hook.Installation{}, hook.Installed(e)...), Presence: c.WithState(presence.Describe(c.State))}
 	err = c.examine(ctx, &r)
 	if errors.Is(err, ipc.ErrNotPaired) {
 		r.Problems = append(r.Problems, ipc.Warning{Problem: problemNoPhone, Text: err.Error()})
@@ -109,6 +109,9 @@ func RunStatus(ctx context.Context, e cli.Env, args []string) int {
 		c.adviseAdmission(ctx, &r)
 	}
 	c.diagnoseOwnRelay(ctx, &r)
+	for i, p := range r.Problems { // before those of the hooks, which have states of their own
+		r.Problems[i].Text = c.WithState(p.Text)
+	}
 	for _, h := range r.Hooks {
 		if h.IsBroken() {
 			text := "the prompts of " + h.Agent + " do not reach the phone: " + h.Problem
@@ -121,7 +124,7 @@ func RunStatus(ctx context.Context, e cli.Env, args []string) int {
 	if c.json {
 		err = askcmd.PrintJSON(e.Stdout, r)
 	} else {
-		err = r.print(e.Stdout)
+		err = c.print(&r)
 	}
 	if err != nil {
 		return c.Fail(1, err)
@@ -161,7 +164,7 @@ func (c *statusCommand) examine(ctx context.Context, r *statusReport) error {
 	r.addRelayFaults(client.CheckRelay(ctx, c.timeout))
 	r.addAlarms(ctx, client, c.timeout)
 	if len(r.Phones) == 0 {
-		return client.AdviseTrial(ipc.ErrNotPaired)
+		return client.NotPaired()
 	}
 	return nil
 }
@@ -212,7 +215,8 @@ func (r *statusReport) assess(place statefile.Place, reply daemon.Report) {
 	}
 }
 
-func (r *statusReport) print(out io.Writer) error {
+func (c *statusCommand) print(r *statusReport) error {
+	out := c.Env.Stdout
 	var text strings.Builder
 	row := func(name, format string, args ...any) {
 		fmt.Fprintln(&text, terminal.Hang(out, fmt.Sprintf("%-20s", name), escape.Line(fmt.Sprintf(format, args...))))
@@ -251,7 +255,7 @@ func (r *statusReport) print(out io.Writer) error {
 		row("Hook", "%v", h)
 	}
 	if len(r.Hooks) == 0 {
-		row("Hook", "none; `blindpost hook install` sets up coding agents")
+		row("Hook", "%s", c.WithState("none; `blindpost hook install` sets up coding agents"))
 	}
 	if r.Presence != "" {
 		row("Presence", "%s", r.Presence)

@@ -129,6 +129,12 @@ func (c *Command) Note(format string, args ...any) {
 	fmt.Fprintln(c.Env.Stderr, terminal.Fit(c.Env.Stderr, text))
 }
 
+// WithState adds this command's --state to the commands that a message advises. The errors and warnings of
+// [Command.Client] have it already.
+func (c *Command) WithState(message string) string {
+	return terminal.WithState(c.Env, c.State, message)
+}
+
 // Client returns a new client of the state's background process.
 func (c *Command) Client() daemon.Client { return c.clients.New(c.State, c.Env) }
 

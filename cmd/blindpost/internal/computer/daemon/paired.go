@@ -58,8 +58,11 @@ func trialNotPaired(t statefile.Trial, where string) error {
 	return &ipc.Failure{Text: "no phone is paired" + where + ", except in a trial.\n" + t.Advice(), NotPaired: true}
 }
 
-// AdviseTrial replaces [ipc.ErrNotPaired] with one that names the trial, if there is one. Other errors pass unchanged.
-func (c Client) AdviseTrial(failed error) error {
+// NotPaired returns [ipc.ErrNotPaired] with the next step for this state.
+func (c Client) NotPaired() error { return c.WithState(c.adviseTrial(ipc.ErrNotPaired)) }
+
+// adviseTrial replaces [ipc.ErrNotPaired] with one that names the trial, if there is one. Other errors pass unchanged.
+func (c Client) adviseTrial(failed error) error {
 	if !errors.Is(failed, ipc.ErrNotPaired) {
 		return failed
 	}

@@ -65,7 +65,7 @@ func (c *command) choose(ids []string, byDefault []agents.Agent) (chosen []agent
 		chosen = byDefault
 	}
 	if len(chosen) == 0 {
-		return nil, fmt.Errorf("no coding agent was found; name one after `blindpost hook install`: %s", agents.IDs())
+		return nil, errors.New(c.WithState("no coding agent was found; name one after `blindpost hook install`: " + agents.IDs()))
 	}
 	for _, a := range chosen {
 		if !filepath.IsAbs(a.Path(c.Env)) {
@@ -194,8 +194,8 @@ func (c *command) installIn(a agents.Agent, file string) (report string, _ error
 	if previous.replies && !c.replies {
 		report += "\nReplies are off; --replies turns them on again."
 	}
-	if isUnpaired(cmp.Or(state, c.State)) {
-		report += "\nNo phone is paired yet. To pair one:" + terminal.OnOwnLine(terminal.Command("setup"))
+	if used := cmp.Or(state, c.State); isUnpaired(used) {
+		report += "\nNo phone is paired yet. To pair one:" + terminal.OnOwnLine(terminal.CommandWithState(c.Env, used, "setup"))
 	}
 	return report + "\n" + c.nextSteps(a), nil
 }

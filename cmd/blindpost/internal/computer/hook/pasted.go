@@ -73,7 +73,7 @@ func (c *command) printPastedConfig() error {
 			addShell(entry, a, inPowerShell)
 		}
 	}
-	c.Note("add this to %s; `blindpost hook install` sets up more", strings.Join(places, ", or to "))
+	c.Note("add this to %s; %s", strings.Join(places, ", or to "), c.WithState("`blindpost hook install` sets up more"))
 	config := object{"hooks": object{agents.PermissionRequest: []object{{"hooks": []object{entry}}}}}
 	_, err = c.Env.Stdout.Write(indented(agents.Encode(config), "  "))
 	return err

@@ -97,7 +97,7 @@ func (h *hostEnd) answer(ctx context.Context, req request) (r reply) {
 		h.described = *r.Host
 	}
 	if err != nil {
-		r.Failure = err.Error()
+		r.Failure = h.client.WithState(err).Error()
 		r.NotAdmitted = errors.Is(err, ipc.ErrNotAdmitted)
 		r.RateLimited = errors.Is(err, ipc.ErrRateLimited) && !r.NotAdmitted
 	}

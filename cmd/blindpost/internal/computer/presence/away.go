@@ -110,11 +110,12 @@ func runAway(e cli.Env, args []string, brokenHooks func(cli.Env) []string) int {
 	if err := o.write(Dir(c.State)); err != nil {
 		return c.Fail(1, err)
 	}
+	away := c.WithState(Describe(c.State))
 	if broken := brokenHooks(e); len(broken) > 0 {
-		fmt.Fprintf(e.Stdout, "You are %s, but not every coding agent can ring your phone:\n* %s\n", Describe(c.State), strings.Join(broken, "\n* "))
+		fmt.Fprintf(e.Stdout, "You are %s, but not every coding agent can ring your phone:\n* %s\n", away, strings.Join(broken, "\n* "))
 		return 0
 	}
-	fmt.Fprintf(e.Stdout, "You are %s. Coding agents ring your phone at once.\n", Describe(c.State))
+	fmt.Fprintf(e.Stdout, "You are %s. Coding agents ring your phone at once.\n", away)
 	return 0
 }
 

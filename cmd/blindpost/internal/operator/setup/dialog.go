@@ -8,7 +8,6 @@ import (
 	"io"
 	"os"
 	"os/exec"
-	"slices"
 	"strings"
 	"time"
 
@@ -51,14 +50,7 @@ func (s *setup) command(line string) { s.screen.Print("\n    %s\n", escape.Line(
 
 // commandForState returns a line that runs a command of this program on the state of this run.
 func (s *setup) commandForState(command string, args ...string) string {
-	return terminal.Command(slices.Concat([]string{command}, s.stateFlags(), args)...)
-}
-
-func (s *setup) stateFlags() []string {
-	if s.state == s.env.StateFile("ask") {
-		return nil
-	}
-	return []string{"--state", s.state}
+	return terminal.CommandWithState(s.env, s.state, command, args...)
 }
 
 // ask returns the answer to a question. flag is how a script gives that answer.

@@ -77,7 +77,7 @@ func Run(ctx context.Context, e cli.Env, args []string) int {
 		s.screen.Note("\nInterrupted. Run this command again to continue.")
 		return statusInterrupted
 	}
-	fmt.Fprintln(e.Stderr, s.screen.Fit("blindpost setup: "+escape.Lines(err.Error())))
+	fmt.Fprintln(e.Stderr, s.screen.Fit("blindpost setup: "+escape.Lines(terminal.WithState(e, s.state, err.Error()))))
 	if errors.As(err, new(missingFlag)) {
 		return 2
 	}
@@ -226,7 +226,7 @@ func (s *setup) test(ctx context.Context) error {
 
 func (s *setup) offerHook(ctx context.Context) error {
 	var state string
-	if s.stateFlags() != nil {
+	if s.env.StateFlags(s.state) != nil {
 		state = s.state
 	}
 	plan := hook.PlanFor(s.env, state)
