@@ -3,13 +3,11 @@
 package relaystack
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"maps"
 	"os"
-	"path"
 	"path/filepath"
 	"runtime"
 	"strings"
@@ -37,7 +35,8 @@ type Props struct {
 	Settings map[string]any
 
 	// Source is the folder of Blindpost's code, from which the functions are compiled. It is only read. The default is the
-	// folder that your go.mod names. Set it only if you vendor your modules, and then to the version of this package.
+	// folder that your go.mod names. Set it if you vendor your modules, or run the app outside its module. That code must
+	// have the version of this package.
 	Source string
 }
 
@@ -64,9 +63,10 @@ type Relay struct {
 // New compiles the functions, and creates the relay's stack in an app or a stage. It compiles nothing if the CDK asks to
 // skip the bundling, as `cdk list` and `cdk destroy` do.
 //
-// It returns an error for unknown settings, and for those that contradict each other. If the CDK's command has
-// credentials, New also reads the deployed stack. What must stop a deployment but not `cdk destroy`, such as the loss of
-// the setting admitted, becomes an error annotation of the stack. Warnings go to standard error.
+// It returns an error for unknown settings, for those that contradict each other, and for a second relay of the app that
+// could be the same stack in CloudFormation. If the CDK's command has credentials, New also reads the deployed stack.
+// What must stop a deployment but not `cdk destroy`, such as the loss of the setting admitted, becomes an error annotation
+// of the stack. Warnings go to standard error.
 func New(scope constructs.Construct, props Props) (*Relay, error) {
 	if props.Source == "" {
 		var err error
@@ -90,7 +90,8 @@ func New(scope constructs.Construct, props Props) (*Relay, error) {
 	if scope.Node().TryFindChild(&name) != nil {
 		return nil, fmt.Errorf("the name %s is taken: each relay of an app or a stage must have its own blindpost:stack-name", name)
 	}
-	if err := props.claimStack(scope, name); err != nil {
+	claim := props.claim(scope, name)
+	if err := claim.checkFree(scope); err != nil {
 		return nil, err
 	}
 	s.report()
@@ -112,6 +113,7 @@ func New(scope constructs.Construct, props Props) (*Relay, error) {
 		scope.Node().TryRemoveChild(&name)
 		return nil, err
 	}
+	claim.record(scope)
 	r := fillStack(stack, s, built(folder, version))
 	for _, refusal := range s.refusals {
 		awscdk.Annotations_Of(r.Stack).AddError(&refusal)
@@ -192,27 +194,6 @@ func (p Props) target(scope constructs.Construct) target {
 		to.otherAccount = own
 	}
 	return to
-}
-
-// claimStack refuses a second relay that would be the same stack of CloudFormation, as in two stages with one environment.
-// Another name would abandon a relay that is deployed, and an annotation would let `cdk destroy` delete the wrong one.
-//
-// It compares what the app declares, so the answer does not depend on anybody's credentials.
-func (p Props) claimStack(scope constructs.Construct, name string) error {
-	env := cmp.Or(p.Env, &awscdk.Environment{})
-	stage := stageOf(scope)
-	claim := strings.Join([]string{"blindpost:stack", name, firstResolved(env.Account, stage.Account()), firstResolved(env.Region, stage.Region())}, "/")
-	app := scope.Node().Root().Node()
-	here := path.Join(*scope.Node().Path(), name)
-	for _, entry := range *app.Metadata() {
-		if *entry.Type == claim {
-			return fmt.Errorf("%v and %s would both be the stack %s, so deploying or destroying one would hit the other. "+
-				"Keep that name for the relay that is deployed, and give the other its own blindpost:stack-name. "+
-				"If they go to different accounts or regions, name those in the Env of each stage or of Props", entry.Data, here, name)
-		}
-	}
-	app.AddMetadata(&claim, here, nil)
-	return nil
 }
 
 // stageOf returns the app or the stage that scope is, or lies in.
