@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
+	"regexp"
 	"strings"
 
 	"github.com/aws/aws-cdk-go/awscdk/v2"
@@ -16,7 +17,8 @@ import (
 // A reference is a value that is known only during the deployment, such as the ARN of another stack's topic. The CDK
 // calls it a token.
 
-// referable are the settings that the stack only passes on. It takes the ARNs of SNS's applications apart.
+// referable are the settings whose values the stack only passes on. The ARNs of SNS's applications are not among them,
+// because the roles derive those of the endpoints from them.
 var referable = []declared.Key[string]{
 	declared.AlarmTopicARN, declared.CertificateARN, declared.HostedZoneID,
 	declared.AelosSecretARN, declared.PushAPNsKeyARN, declared.PushFCMAccountARN, declared.PushGatewayTokenARN,
@@ -50,13 +52,27 @@ func setValue(v declared.Values, name string, value any) error {
 	}
 	var names []string
 	for _, key := range referable {
-		if key.Name == name {
-			v.SetUnchecked(key, text)
-			return nil
-		}
 		names = append(names, key.Name)
+		if key.Name != name {
+			continue
+		}
+		if isPartialSecretARN(text) {
+			return fmt.Errorf("%s: it must be the secret's complete ARN, which a secret that is imported by its name lacks", contextKey(name))
+		}
+		v.SetUnchecked(key, text)
+		return nil
 	}
 	return fmt.Errorf("%s: its value must be known at the synthesis. Only these settings take a reference: %s", contextKey(name), strings.Join(names, ", "))
+}
+
+// secretSuffix is what Secrets Manager appends to a secret's name in its ARN.
+var secretSuffix = regexp.MustCompile(`-[A-Za-z0-9]{6}$`)
+
+// isPartialSecretARN recognises the ARN from Secret_FromSecretNameV2. A policy with it matches no secret, so the stack
+// would deploy, and every push would fail.
+func isPartialSecretARN(arn string) bool {
+	_, name, isSecret := strings.Cut(arn, ":secret:")
+	return isSecret && !isReference(name) && !secretSuffix.MatchString(name)
 }
 
 // withoutReferences returns the settings of a record as it can store them.

@@ -3,6 +3,7 @@
 package relaystack
 
 import (
+	"maps"
 	"strings"
 	"testing"
 
@@ -21,6 +22,7 @@ func TestSettingsMayBeReferences(t *testing.T) {
 	references := map[string]any{
 		"alarm-topic-arn":      awssns.NewTopic(shared, str("OnCall"), nil).TopicArn(),
 		"push-fcm-account-arn": *awssecretsmanager.NewSecret(shared, str("Fcm"), nil).SecretArn(),
+		"aelos-secret-arn":     awssecretsmanager.NewSecret(shared, str("Aelos"), nil).SecretArn(),
 		"hosted-zone-id":       awsroute53.NewHostedZone(shared, str("Zone"), &awsroute53.HostedZoneProps{ZoneName: str("example.org")}).HostedZoneId(),
 		"certificate-arn": awscertificatemanager.NewCertificate(shared, str("Tls"), &awscertificatemanager.CertificateProps{
 			DomainName: str("relay.example.org"),
@@ -33,7 +35,7 @@ func TestSettingsMayBeReferences(t *testing.T) {
 	}
 	relay := newRelay(t, app, Props{Settings: chosen})
 	text := templateOf(t, relay.Stack).text
-	for _, id := range []string{"OnCall", "Fcm", "Zone", "Tls"} {
+	for _, id := range []string{"OnCall", "Fcm", "Aelos", "Zone", "Tls"} {
 		if !strings.Contains(text, "Ref"+id) || strings.Contains(text, "${Token") {
 			t.Errorf("the template does not refer to %s", id)
 		}
@@ -55,9 +57,28 @@ func TestSettingsMayBeReferences(t *testing.T) {
 	}
 }
 
+func TestSecretsOfPushMayBeReferences(t *testing.T) {
+	app := ownApp(t, nil)
+	shared := awscdk.NewStack(app, str("Shared"), nil)
+	chosen := maps.Clone(direct)
+	chosen["blindpost:brake-allowance"] = 80
+	chosen["blindpost:push-apns-key-arn"] = awssecretsmanager.NewSecret(shared, str("Apns"), nil).SecretArn()
+	chosen["blindpost:push-gateway-token-arn"] = shared.FormatArn(&awscdk.ArnComponents{
+		Service: str("secretsmanager"), Resource: str("secret"), ResourceName: str("gateway-AbCdEf"), ArnFormat: awscdk.ArnFormat_COLON_RESOURCE_NAME,
+	})
+	tm := templateOf(t, newRelay(t, app, Props{Settings: chosen}).Stack)
+	for id, kind := range map[string]string{"Sweeper": "AWS::Lambda::Function", "SweeperRole": "AWS::IAM::Role"} {
+		text := string(indented(t, tm.get(t, id, kind).Properties))
+		if !strings.Contains(text, "RefApns") || !strings.Contains(text, "gateway-AbCdEf") {
+			t.Errorf("%s is %s, want both secrets in it", id, text)
+		}
+	}
+}
+
 func TestOtherReferencesAreRefusedWithTheirCause(t *testing.T) {
 	app := ownApp(t, nil)
-	parameter := awscdk.NewCfnParameter(awscdk.NewStack(app, str("Shared"), nil), str("P"), &awscdk.CfnParameterProps{Type: str("Number")})
+	shared := awscdk.NewStack(app, str("Shared"), nil)
+	parameter := awscdk.NewCfnParameter(shared, str("P"), &awscdk.CfnParameterProps{Type: str("Number")})
 	for _, c := range []struct {
 		name  string
 		value any
@@ -66,6 +87,8 @@ func TestOtherReferencesAreRefusedWithTheirCause(t *testing.T) {
 		{"budget-email", parameter.ValueAsString(), "known at the synthesis"},
 		{"throttle-rate", parameter.ValueAsNumber(), "known at the synthesis"},
 		{"aelos-secret-arn", (*string)(nil), "nil pointer"},
+		{"push-fcm-account-arn", awssecretsmanager.Secret_FromSecretNameV2(shared, str("ByName"), str("fcm")).SecretArn(), "complete ARN"},
+		{"alarm-topic-arn", awssns.NewTopic(shared, str("OnCall"), nil), "must be text"},
 	} {
 		_, err := New(app, Props{Source: "../..", Settings: map[string]any{contextKey(c.name): c.value}})
 		if err == nil || !strings.Contains(err.Error(), c.want) {
