@@ -17,7 +17,9 @@ logging.disable(logging.WARNING)
 from samcli.lib.providers.sam_function_provider import SamFunctionProvider
 from samcli.lib.providers.sam_stack_provider import SamLocalStackProvider
 
-NAMES = ["Connect", "Message", "Disconnect", "Sweeper"]
+# The last two exist with the setting control, and their handler tells the sweeper's program what to be.
+NAMES = ["Connect", "Message", "Disconnect", "Sweeper", "Control", "Reader"]
+HANDLERS = {"Control": "control", "Reader": "reader"}
 RUNTIME = "provided.al2023"
 AARCH64 = 183
 
@@ -43,7 +45,7 @@ def check(template, env):
         if f is None:
             yield f"sam does not find {name}"
             continue
-        if (f.runtime, f.handler, f.architectures) != (RUNTIME, "bootstrap", ["arm64"]):
+        if (f.runtime, f.handler, f.architectures) != (RUNTIME, HANDLERS.get(name, "bootstrap"), ["arm64"]):
             yield f"{name} is {f.runtime}, {f.handler}, {f.architectures}"
         binary = Path(f.codeuri or "") / "bootstrap"
         head = binary.read_bytes()[:20] if binary.is_file() else b""

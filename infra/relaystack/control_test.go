@@ -5,6 +5,8 @@ package relaystack
 import (
 	"encoding/json"
 	"errors"
+	"maps"
+	"reflect"
 	"strings"
 	"testing"
 
@@ -18,7 +20,7 @@ var withControl = map[string]any{"blindpost:control": true}
 // ownFunction returns a function in a stack of the app's own.
 func ownFunction(app awscdk.App) awslambda.Function {
 	return awslambda.NewFunction(awscdk.NewStack(app, str("Backend"), nil), str("Own"), &awslambda.FunctionProps{
-		Runtime: awslambda.Runtime_PYTHON_3_13(), Handler: str("index.f"), Code: awslambda.Code_FromInline(str("def f(e, c): pass")),
+		Runtime: awslambda.Runtime_PYTHON_3_14(), Handler: str("index.f"), Code: awslambda.Code_FromInline(str("def f(e, c): pass")),
 	})
 }
 
@@ -42,6 +44,33 @@ func TestControlFunctionsExistOnDemand(t *testing.T) {
 		if strings.Contains(policy, action) {
 			t.Errorf("the role of Reader has %s", action)
 		}
+	}
+}
+
+func TestADefaultStackHasNoControlFunctions(t *testing.T) {
+	text := synth(t, "plain", nil).template.text
+	for _, name := range controlFunctions {
+		if strings.Contains(text, title(name)+"Role") || strings.Contains(text, title(name)+"Function") {
+			t.Errorf("the default stack has a part of %s", title(name))
+		}
+	}
+}
+
+// An app may begin with the setting, and call the methods later.
+func TestTheSettingAndTheMethodsMakeTheSameFunctions(t *testing.T) {
+	bySetting := newRelay(t, ownApp(t, nil), Props{Settings: withControl})
+	bySetting.Control()
+	byMethods := newRelay(t, ownApp(t, nil), Props{})
+	byMethods.Reader()
+	byMethods.Control()
+	want, got := templateOf(t, bySetting.Stack), templateOf(t, byMethods.Stack)
+	for id, r := range want.resources {
+		if !reflect.DeepEqual(got.resources[id], r) {
+			t.Errorf("the methods make %s as %+v, and the setting as %+v", id, got.resources[id], r)
+		}
+	}
+	if !maps.Equal(got.outputs, want.outputs) {
+		t.Errorf("the methods make the outputs %v, and the setting %v", got.outputs, want.outputs)
 	}
 }
 

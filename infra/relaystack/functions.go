@@ -29,6 +29,7 @@ var calledServices = []string{"DYNAMODB", "SQS", "SNS", "SECRETS_MANAGER", "APIG
 // title returns the logical id of a function.
 func title(name string) string { return strings.ToUpper(name[:1]) + name[1:] }
 
+// describe names a function in the descriptions of its resources.
 func describe(name string) string {
 	if slices.Contains(controlFunctions, name) {
 		return "the " + name + " function, for your own programs"

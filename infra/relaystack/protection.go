@@ -41,7 +41,7 @@ func (r *relayStack) newProtection(own awsdynamodb.Table) {
 	off := set(false)
 	// If this fails, the deletion of the table fails, and says why.
 	off.IgnoreErrorCodesMatching = str(".*")
-	protect := customresources.NewAwsCustomResource(r.Stack, str("Protect"), &customresources.AwsCustomResourceProps{
+	r.protection = customresources.NewAwsCustomResource(r.Stack, str("Protect"), &customresources.AwsCustomResourceProps{
 		OnCreate:            set(true),
 		OnUpdate:            set(true),
 		OnDelete:            off,
@@ -52,6 +52,6 @@ func (r *relayStack) newProtection(own awsdynamodb.Table) {
 		Timeout:             awscdk.Duration_Minutes(jsii.Number(2)),
 	})
 	for _, child := range before {
-		protect.Node().AddDependency(child.(constructs.IDependable))
+		r.protection.Node().AddDependency(child.(constructs.IDependable))
 	}
 }

@@ -3,7 +3,6 @@
 package relaystack
 
 import (
-	"slices"
 	"strings"
 
 	"github.com/aws/aws-cdk-go/awscdk/v2/awsiam"
@@ -73,7 +72,7 @@ func (r *relayStack) newRole(name, id string, log awslogs.LogGroup) awsiam.Role 
 		p = append(p, r.brakePermissions()...)
 	}
 	policy := document(p)
-	if slices.Contains(controlFunctions, name) {
+	if stackspec.IsDeniedPushKey(name) {
 		policy.AddStatements(r.denyPushKey([]string{"dynamodb:*"}))
 	}
 	return awsiam.NewRole(r.Stack, str(id+"Role"), &awsiam.RoleProps{

@@ -48,6 +48,7 @@ func TestSAM(t *testing.T) {
 			shell(t, "sam build")
 			wantAccepted(t, "AWS_ACCESS_KEY_ID=another AWS_DEFAULT_REGION=us-east-1 "+localaws.SAMPlainInvoke)
 		})
+		t.Run("Control", testControl)
 		t.Run("StartAPI", testStartAPI)
 		t.Run("Edit", testEdit)
 		t.Run("TableInMinistackWithoutLambda", func(t *testing.T) {
@@ -72,6 +73,18 @@ func TestSAM(t *testing.T) {
 			wantOutput(t, command, "`make try-sam`")
 		}
 	})
+}
+
+// testControl admits the sample's id through Control, and finds it through Reader. Both run what `sam build` makes of the
+// sweeper.
+func testControl(t *testing.T) {
+	shell(t, plainSynth+" -c blindpost:control=true && sam build")
+	invoke := func(function, sample string) string {
+		return "sam local invoke " + function + " --event functions/sweeper/testdata/control-" + sample + ".json" + localImage
+	}
+	wantOutput(t, invoke("Control", "admit"), `"label":"pro"`)
+	wantOutput(t, invoke("Reader", "list"), `"label":"pro"`)
+	wantOutput(t, invoke("Reader", "admit"), `"invalid"`)
 }
 
 // testStartAPI fetches the web app from `sam local start-api`.
