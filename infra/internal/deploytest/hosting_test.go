@@ -106,7 +106,7 @@ func (e *emulator) wantControlRolesConfined(t *testing.T, outputs map[string]str
 		must(t, err)
 		policy, err := url.PathUnescape(*role.PolicyDocument)
 		must(t, err)
-		user := e.newUser(t, "as-"+name, policy)
+		user := e.newUser(t, "as-"+name+"-"+e.config.Region, policy)
 		e.wantKeyOutOfReach(t, user, table)
 
 		client := e.tableClient(user)

@@ -41,6 +41,7 @@ var clientsOptions = keySet{keys: map[string]any{
 	"budget-email":     "you@example.org",
 	"alarm-email":      "you@example.org",
 	"dashboard":        true,
+	"control":          true,
 	"edge":             true,
 	"binary-front":     true,
 	"binary-domain":    binaryDomain,
@@ -53,6 +54,7 @@ var clientsOptions = keySet{keys: map[string]any{
 var domainOptions = keySet{household: "1000.json", keys: map[string]any{
 	"stack-name":       "Second",
 	"admission":        "ask",
+	"control":          true,
 	"quota":            "members=3,messages-per-day=500,pro:messages-per-day=5000",
 	"alarms":           "all",
 	"alarm-topic-arn":  "arn:aws:sns:" + domainRegion + ":" + account + ":on-call",

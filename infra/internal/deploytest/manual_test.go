@@ -72,12 +72,12 @@ func (s *shell) paste(script string, placeholders ...string) *harness.Process {
 	return startUnlogged(s.t, s.env, "/bin/sh", "-ec", "sleep() { :; }\ncd \"$0\"\n"+filled, cmp.Or(s.folder, ".")).Input("")
 }
 
-// operatorPages returns the pages of the operator's manual, except the one that the scenario "team" follows.
+// operatorPages returns the pages of the operator's manual, except those that the scenarios "team" and "own-app" follow.
 func operatorPages(t *testing.T) []string {
 	t.Helper()
 	pages, err := fs.Glob(os.DirFS(root), "docs/relay/*.md")
 	must(t, err)
-	return slices.DeleteFunc(pages, func(page string) bool { return page == teamPage })
+	return slices.DeleteFunc(pages, func(page string) bool { return page == teamPage || page == ownAppPage })
 }
 
 // wantAllBlocksRun fails for each block of the pages that calls the AWS CLI, and that none of the shells has run.

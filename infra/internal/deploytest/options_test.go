@@ -43,6 +43,7 @@ func withOtherClients(t *testing.T, e *emulator) {
 	deployment.Says("A record for " + binaryDomain + " at " + target)
 	e.dns.point(binaryDomain, target)
 	wantVerified(deployment, "alarms", "Agentknock", "Aelos").Shows("warning alarm topic").Lacks("warning cleanup")
+	e.tryControl(t, "Blindpost") // with secrets that their roles cannot read
 	e.wantOnlyKnown(t, outputs["TableName"])
 
 	setup := o.runs(e, o.credentials, deployment.Prints(nextStep)+" --yes")

@@ -3,23 +3,90 @@
 package deploytest
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
 	"strconv"
 	"testing"
+	"time"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
-	"github.com/aws/aws-sdk-go-v2/credentials/stscreds"
 	"github.com/aws/aws-sdk-go-v2/service/cloudwatch"
-	"github.com/aws/aws-sdk-go-v2/service/sts"
+	"github.com/aws/aws-sdk-go-v2/service/dynamodb"
+	"github.com/aws/aws-sdk-go-v2/service/dynamodb/types"
+
+	"blindpost/shared/relay/admin/control"
 )
 
-// inOwnApp follows the guide for one's own CDK app: it deploys the example from another module, admits a computer with
-// the example's role, and rings a phone.
+// inOwnApp follows the guide for one's own CDK app, in an account that reports a quota of 5 functions at a time. It deploys
+// the example from another module. The example's functions then sign a device up, follow it, bill it, and erase it twice.
 func inOwnApp(t *testing.T, e *emulator) {
-	const stack = "Relay"
 	p := newPhone(t, e)
 	u := newDeployer(t, e, p)
+	e.inject(t, e.config.Region, "new-account", "")
+	e.inject(t, e.config.Region, "concurrency", "5")
+	deployExample(t, e, u)
+	relay, backend := e.outputs(t, "Relay"), e.outputs(t, "Backend")
+
+	alarms, err := cloudwatch.NewFromConfig(e.config).DescribeAlarms(t.Context(), &cloudwatch.DescribeAlarmsInput{})
+	must(t, err)
+	if len(alarms.MetricAlarms) != 1 || encode(t, alarms.MetricAlarms[0].AlarmActions) != encode(t, []string{relay["OnCallTopicArn"]}) {
+		t.Errorf("the alarms are %s, want one that tells %s", encode(t, alarms.MetricAlarms), relay["OnCallTopicArn"])
+	}
+	u.aws("Relay")(0, "verify").Shows(allIsWell)
+	e.wantControlRolesConfined(t, relay)
+
+	id := u.id()
+	pairing := []string{"pair", "--yes", "--relay", relay["Url"], "--app-url", relay["AppUrl"]}
+	u.run(1, pairing...).Shows("admit")
+	shop := newShell(t, e, owner)
+	shop.env = append(shop.env, "PATH="+filepath.Dir(*awsCLI)+":/bin") // with cat
+	shop.folder = t.TempDir()
+	steps := readSection(t, ownAppPage, "Run a customer through it")
+	run := func(function, want string) {
+		t.Helper()
+		if got := shop.paste(steps.block("backend()")+steps.block(function), "ID", id).Ends(0).Output.String(); got != want {
+			t.Errorf("the block with %s prints %q, want %q", function, got, want)
+		}
+	}
+	run("SignUp", `{"relay": "`+relay["Url"]+"\"}\n")
+	pair := u.start(pairing...)
+	p.Scan(pair)
+	pair.Ends(0)
+	u.ask(p, "From another module?")
+	row := func() map[string]types.AttributeValue { return e.onlyRow(t, backend["DevicesTable"], id) }
+	awaitOnline(t, row, true)
+
+	// These ids come before the device's, which is then on the second page.
+	var others []string
+	for i := range control.MaxIDs {
+		others = append(others, fmt.Sprintf("skald/%064x", i))
+	}
+	e.callControl(t, relay["ControlFunction"], control.Request{Do: "admit", IDs: others})
+	u.run(0, "daemon", "stop")
+	awaitOnline(t, row, false)
+	total := func() int64 {
+		return *e.callControl(t, relay["ReaderFunction"], control.Request{Do: "show", IDs: []string{id}})[0].MessagesTotal
+	}
+	billed := total()
+	run("Bill", fmt.Sprintf("null\npro\t%d\tFalse\n", billed))
+
+	u.ask(p, "After the bill?")
+	u.run(0, "daemon", "stop")
+	last := total()
+	if last <= billed {
+		t.Errorf("the total has gone from %d to %d, want it to grow", billed, last)
+	}
+	run("Erase", steps.find("(?s)backend Erase.*?```text\n(.*?)```"))
+	if got, _ := row()["messages_total"].(*types.AttributeValueMemberN); got == nil || got.Value != fmt.Sprint(last) {
+		t.Errorf("after the erasure the device's row is %s, want the total %d", encode(t, row()), last)
+	}
+	e.wantOnlyKnown(t, relay["TableName"], others...)
+	wantAllBlocksRun(t, []string{ownAppPage}, shop)
+}
+
+// deployExample runs the guide's commands up to the deployment.
+func deployExample(t *testing.T, e *emulator, u *deployer) {
 	e.bootstrap(t, u.computer)
 	repository := t.TempDir()
 	must(t, os.Symlink(u.clone, filepath.Join(repository, "blindpost")))
@@ -32,34 +99,44 @@ func inOwnApp(t *testing.T, e *emulator) {
 	steps := readSection(t, ownAppPage, "Deploy")
 	const settings = "map[string]any{"
 	replaceIn(t, filepath.Join(developer.folder, "main.go"), settings, settings+strconv.Quote(steps.find("Add `(.+?)`"))+`: "you@example.org",`)
-	developer.paste(steps.block(" deploy"), " deploy", " deploy --require-approval never").Ends(0).Lacks("without telling anybody", "cannot be read")
+
+	// What `cdk list` leaves behind has no programs, and must not reach the account.
+	deploy := steps.block(" deploy")
+	developer.paste(deploy, " deploy --all", " list").Ends(0, "Relay", "Backend")
+	wantSilent(t, developer.paste("find cdk.out -name bootstrap"))
+	developer.paste(deploy, " deploy --all", " deploy --app cdk.out --require-approval never Relay").Ends(1, "without compiling the functions")
+
+	developer.paste(deploy, " deploy", " deploy --require-approval never").Ends(0, "UsageSetup = blindpost setup").
+		Lacks("without telling anybody", "cannot be read", "make install")
 	wantSilent(t, u.script(e, owner, u.clone, "test ! -e bin")) // the source is only read
-
-	outputs := e.outputs(t, stack)
-	alarms, err := cloudwatch.NewFromConfig(e.config).DescribeAlarms(t.Context(), &cloudwatch.DescribeAlarmsInput{})
-	must(t, err)
-	if len(alarms.MetricAlarms) != 1 || encode(t, alarms.MetricAlarms[0].AlarmActions) != encode(t, []string{outputs["OnCallTopicArn"]}) {
-		t.Errorf("the alarms are %s, want one that tells %s", encode(t, alarms.MetricAlarms), outputs["OnCallTopicArn"])
-	}
-
-	role := e.assume(t, outputs["EnrolmentRoleArn"])
-	e.wantKeyOutOfReach(t, role, outputs["TableName"])
-	service := newComputer(t, e)
-	service.signIn(e, role)
-	service.env = append(service.env, "AWS_SESSION_TOKEN="+role.SessionToken)
-	service.run(0, "admin", "--aws", stack, "admit", u.id())
-
-	pair := u.start("pair", "--yes", "--relay", outputs["ApiUrl"], "--app-url", outputs["AppUrl"])
-	p.Scan(pair)
-	pair.Ends(0)
-	u.ask(p, "From another module?")
-	service.run(0, "admin", "--aws", stack, "show", u.id()).Shows("connected for")
-	service.run(0, "admin", "--aws", stack, "suspend", u.id()).Lacks("AccessDenied")
 }
 
-func (e *emulator) assume(t *testing.T, role string) aws.Credentials {
+// onlyRow returns the item of a device in the example's table, or nil.
+func (e *emulator) onlyRow(t *testing.T, table, id string) map[string]types.AttributeValue {
 	t.Helper()
-	credentials, err := stscreds.NewAssumeRoleProvider(sts.NewFromConfig(e.config), role).Retrieve(t.Context())
+	out, err := dynamodb.NewFromConfig(e.config).Query(t.Context(), &dynamodb.QueryInput{
+		TableName: &table, KeyConditionExpression: aws.String("id = :id"),
+		ExpressionAttributeValues: map[string]types.AttributeValue{":id": &types.AttributeValueMemberS{Value: id}},
+	})
 	must(t, err)
-	return credentials
+	if len(out.Items) > 1 {
+		t.Fatalf("the device has the rows %s, want one", encode(t, out.Items))
+	}
+	if len(out.Items) == 0 {
+		return nil
+	}
+	return out.Items[0]
+}
+
+// awaitOnline waits until the example's function Follow has stored whether the device is online.
+func awaitOnline(t *testing.T, row func() map[string]types.AttributeValue, want bool) {
+	t.Helper()
+	for deadline := time.Now().Add(waitTimeout); ; time.Sleep(200 * time.Millisecond) {
+		if stored, ok := row()["is_online"].(*types.AttributeValueMemberBOOL); ok && stored.Value == want {
+			return
+		}
+		if time.Now().After(deadline) {
+			t.Fatalf("the device's row is %s, want is_online %v", encode(t, row()), want)
+		}
+	}
 }
