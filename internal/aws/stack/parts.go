@@ -160,7 +160,7 @@ func (d *Deployment) checkDeadLetters(ctx context.Context) Finding {
 	return ok("none")
 }
 
-// newAccountConcurrency is the Lambda concurrency quota of a new AWS account.
+// newAccountConcurrency is the highest Lambda concurrency quota of a new AWS account. Some have only 5.
 const newAccountConcurrency = 10
 
 // checkQuota checks that the queue consumers cannot use up the account's Lambda concurrency, which would leave
