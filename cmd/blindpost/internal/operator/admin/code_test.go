@@ -39,3 +39,13 @@ func TestAFailurePrintsItsCode(t *testing.T) {
 	r.stop()
 	r.wantCode(admin.CodeFailed, "list")
 }
+
+// A program that gives a list of ids parses each line of the output.
+func TestTheFailureOfAWholeListIsOneLine(t *testing.T) {
+	status, out, _ := runAdmin(strings.NewReader(skaldID("ab")), "admit", "-", "--json", "--data-dir", t.TempDir())
+	line, rest, _ := strings.Cut(out, "\n")
+	var got admin.Failure
+	if err := json.Unmarshal([]byte(line), &got); err != nil || status != 1 || got.Code != admin.CodeFailed || rest != "" {
+		t.Errorf("admit - without a relay = status %d and %q, want 1 and one line with the code failed", status, out)
+	}
+}
