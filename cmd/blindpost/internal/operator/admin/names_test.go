@@ -1,6 +1,11 @@
 package admin
 
-import "testing"
+import (
+	"strings"
+	"testing"
+
+	"blindpost/shared/relay/admin"
+)
 
 func TestALabelThatIsGoneNeverNamesAStranger(t *testing.T) {
 	for _, label := range []string{"1617", "16170042"} {
@@ -16,6 +21,20 @@ func TestALabelThatIsGoneNeverNamesAStranger(t *testing.T) {
 			r.want(1, "unknown", append(command, "--yes")...)
 		}
 		r.want(0, stranger, "list")
+	}
+}
+
+func TestAnIDWithoutItsProtocolDoesNotYieldToALabel(t *testing.T) {
+	r := startRelay(t, nil, "admission=ask")
+	connected, successor := skaldID("ab"), skaldID("cd")
+	r.group(connected)
+	for _, old := range []string{connected, skaldID("ef"), "agentknock/" + strings.Repeat("A", 26)} {
+		_, bare, _ := strings.Cut(old, "/")
+		r.want(0, "done", "admit", old)
+		r.want(0, "done", "admit", successor, "--label", bare)
+		r.wantCode(admin.CodeAmbiguous, "forget", bare, "--yes")
+		r.want(0, old+": done", "forget", old, "--yes")
+		r.want(0, successor, "show", bare) // a host's own key for a customer may have this form
 	}
 }
 
