@@ -163,17 +163,19 @@ func TestAdminTakesManyIDsWithTwoRequestsToTheControlPlanes(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	var input, want strings.Builder
+	var input, admitted, done strings.Builder
 	for i := range 2000 {
 		id := fmt.Sprintf("skald/%064x", i)
 		if i == 1000 {
 			id = "skald/" + agent.Namespace().Hex()
 		}
 		fmt.Fprintln(&input, id, "customer", i)
-		fmt.Fprintln(&want, id+": done")
+		fmt.Fprintf(&admitted, "%s: done, with the label \"customer %d\"\n", id, i)
+		fmt.Fprintln(&done, id+": done")
 	}
+	outputs := map[string]string{"admit": admitted.String(), "suspend": done.String(), "resume": done.String()}
 	for _, command := range []string{"admit", "suspend", "resume"} {
-		got := f.operateWith(input.String(), 0, want.String(), "admin", "--aws", "Blindpost", command, "-")
+		got := f.operateWith(input.String(), 0, outputs[command], "admin", "--aws", "Blindpost", command, "-")
 		if want := []string{"ListStackResources", "/2015-03-31/functions/Sweeper/configuration"}; !slices.Equal(got, want) {
 			t.Errorf("%s - made the requests %q, want %q", command, got, want)
 		}
