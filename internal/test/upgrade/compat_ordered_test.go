@@ -15,6 +15,10 @@ var ordered = orderedBreaks{
 	{what: "status of notify --lines in an outage", step: "`notify --lines --queue=false`"},
 	{what: "a file of standard output in the report of run", step: "`>build.log 2>&1`"},
 	{what: "the sequence ID message in a path", step: "`/TOPIC?sid=message`"},
+	{what: "two stages of a CDK app with one stack-name", step: "`stack-name`"},
+	{what: "aws verify with quota rules that the functions ignore", step: "`members=0`"},
+	{what: "the output of a failed admin --json", step: "`admin --json`"},
+	{what: "a label in the form of a whole id", step: "form of a whole id"},
 }
 
 type orderedBreaks []struct {
