@@ -40,9 +40,9 @@ for (const digits of [undefined, "12345 67890"]) {
   });
 }
 
-const verdictLabel = ({ computer }, hasExpired) => verdictOf({ computer, entry: computer.state.log[0] }, hasExpired)?.label;
+const verdictLabel = ({ computer }) => verdictOf({ computer, entry: computer.state.log[0] })?.label;
 
-for (const [outcome, whileOpen, afterExpiry] of [
+for (const [outcome, whileOpen, afterEnd] of [
   [undefined, undefined, "Outcome unknown"],
   ["unknown", "Outcome unknown", "Outcome unknown"],
   ["late", "Too late", "Too late"],
@@ -52,7 +52,9 @@ for (const [outcome, whileOpen, afterExpiry] of [
   test(`the inbox's verdict on an answer that was unsent, with the ack ${outcome}`, async (t) => {
     const { s, item, id } = await answered(t, { yes: true });
     await s.send("inbox_state", { open: [item], acks: outcome ? [{ ref_id: id, outcome }] : [] });
-    assert.deepEqual([verdictLabel(s, false), verdictLabel(s, true)], [whileOpen, afterExpiry]);
+    assert.equal(verdictLabel(s), whileOpen);
+    await s.send("inbox_state", { ended: [{ id: item.id, why: "withdrawn" }] });
+    assert.equal(verdictLabel(s), afterEnd);
   });
 }
 
@@ -60,5 +62,5 @@ test("a second answer takes the verdict on the first out of the inbox", async (t
   const { s, item, id } = await answered(t, { yes: true });
   await s.send("inbox_state", { open: [item], acks: [{ ref_id: id, outcome: "refused" }] });
   await s.answer({ yes: false });
-  assert.equal(verdictLabel(s, false), undefined);
+  assert.equal(verdictLabel(s), undefined);
 });
