@@ -93,14 +93,17 @@ export async function trialAfterRemoval(t, { phone }) {
   await tab.openHistory();
   await tab.shows(".missed", "Before the removal?");
 
-  // Pairing again keeps a request that is still open.
-  const open = laptop.run("ask", "After the removal?");
-  await tab.shows("#count", "1 waiting");
+  // Pairing again keeps a request that is still open, and what was typed for it.
+  const open = laptop.run("ask", "--text", "After the removal?");
+  await tab.openRequest("After the removal?");
+  await tab.page.type(".request input", "A draft");
   const third = await laptop.invite();
   await tab.page.goto(third.link);
   await tab.press("#pair");
   assert.equal(await third.status(), 0, third.output());
-  await tab.approve("After the removal?");
+  await tab.openRequest("After the removal?");
+  assert.equal(await tab.page.$eval(".request input", ({ value }) => value), "A draft");
+  await tab.press(".send");
   assert.equal(await open.status(), 0);
   await tab.page.goto(third.link);
   await tab.press("#pair");
