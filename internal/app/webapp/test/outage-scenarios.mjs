@@ -1,7 +1,7 @@
 // What the inbox says about an answer that was given while the relay was away. screens.mjs runs these.
 
 import assert from "node:assert/strict";
-import { startRelay } from "./app-rig.mjs";
+import { computer, startRelay } from "./app-rig.mjs";
 import { network } from "./network.mjs";
 import { until } from "./rig.mjs";
 import { pairedWith } from "./worker-rig.mjs";
@@ -55,5 +55,32 @@ export async function lateAnswer(t, { phone, service }) {
   await tab.inspect("too-late");
   await tab.press("#unsent button");
   await tab.lacks("#unsent > *");
+  await tab.close();
+}
+
+/** Only the phone has no network. The job that has asked ends meanwhile, so nobody is left to give a verdict. */
+export async function answerToEndedJob(t, { phone, service }) {
+  const relay = await startRelay(t, "--web-push-hosts", service.host);
+  const net = await network(t, relay);
+  const job = computer(t, relay.url, "job");
+  const pairing = await job.invite("--public-url", net.url);
+  const tab = await phone.open(pairing.link);
+  await tab.pair(pairing);
+  const ask = job.run("ask", "Deploy?");
+  await tab.openRequest("Deploy?");
+  net.set("refusing");
+  await tab.shows("#connection", "Connecting");
+  await tab.press(".yes");
+  await tab.shows("#outcome-label", "Sending…");
+  await tab.home();
+  await tab.shows("#unsent", "has not been sent yet");
+  ask.interrupt();
+  assert.notEqual(await ask.status(), 0);
+  assert.equal(await job.run("daemon", "stop").status(), 0);
+
+  net.set("up");
+  await reconnect(tab);
+  await tab.shows("#unsent", "Sent: “Deploy?”. The computer has not confirmed your answer.");
+  await tab.inspect("unconfirmed-answer");
   await tab.close();
 }

@@ -43,7 +43,7 @@ for (const digits of [undefined, "12345 67890"]) {
 const verdictLabel = ({ computer }) => verdictOf({ computer, entry: computer.state.log[0] })?.label;
 
 for (const [outcome, whileOpen, afterEnd] of [
-  [undefined, undefined, "Outcome unknown"],
+  [undefined, "Sent", "Outcome unknown"],
   ["unknown", "Outcome unknown", "Outcome unknown"],
   ["late", "Too late", "Too late"],
   ["refused", "Not counted", "Not counted"],

@@ -7,7 +7,7 @@ import { EDIT, hook } from "./agent-hook.mjs";
 import { computer, paired, pairScripted, startPhone, startRelay, tls } from "./app-rig.mjs";
 import { diffLayout, digitsAboveRequests, largeUrgentBar, longNames, offlineBanner, rightToLeft, wideScreen, wrappedCommand } from "./layout-scenarios.mjs";
 import { network } from "./network.mjs";
-import { lateAnswer, unsentAnswer } from "./outage-scenarios.mjs";
+import { answerToEndedJob, lateAnswer, unsentAnswer } from "./outage-scenarios.mjs";
 import { pushService } from "./push-service.mjs";
 import { doubleTap, steadyTaps, wholeTitleFirst } from "./reading-scenarios.mjs";
 import { until } from "./rig.mjs";
@@ -657,6 +657,7 @@ const STORIES = {
   "a source's row leads to the urgent message that it shows": buriedUrgent,
   "the inbox shows an unsent answer, also after a restart": unsentAnswer,
   "the inbox says that an unsent answer came too late": lateAnswer,
+  "an unsent answer keeps a banner if the computer has withdrawn the request and left": answerToEndedJob,
   "a source's Mark read leaves the other sources unread": sourceRead,
   "two long names that differ at the end are shown whole": longNames,
   "the digits of a pairing are above the open requests": digitsAboveRequests,

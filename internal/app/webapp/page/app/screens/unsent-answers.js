@@ -24,7 +24,7 @@ function isStillOpen({ computer, entry }) {
 
 /**
  * @param {Answered} answer
- * @returns {Badge | undefined} Nothing for an answer that has counted or still can, or after which the person has answered again.
+ * @returns {Badge | undefined} Nothing for an answer that has counted, that waits for the relay in time, or that a later one has replaced.
  */
 export function verdictOf(answer) {
   const { computer, entry } = answer;
@@ -33,7 +33,9 @@ export function verdictOf(answer) {
   const fate = fateOf(entry);
   if (["late", "refused", "failed"].includes(fate)) return describeLateNo(answers) ?? describeAnswer(entry);
   const isOver = entry.outcome === "unknown" || !isStillOpen(answer);
-  return isOver && ["sending", "sent"].includes(fate) ? UNKNOWN : undefined;
+  if (isOver && ["sending", "sent"].includes(fate)) return UNKNOWN;
+  // A computer that is offline cannot say that it has withdrawn the request.
+  return fate === "sent" ? describeAnswer(entry) : undefined;
 }
 
 export class UnsentAnswers {
