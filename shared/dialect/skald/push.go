@@ -5,11 +5,14 @@ import (
 	"blindpost/shared/relay/core"
 )
 
+// takesPushes is false for an agent, because only a client can register a token.
+func takesPushes(m *core.Member) bool { return m.Role == roleClient }
+
 // BuildPush implements mailbox.Dialect. It makes the push for a stored message to a client with a device token (section
 // 6.3). A message that fits travels in the push, encrypted as it is; otherwise the push only wakes the phone.
 func (d *Dialect) BuildPush(m *core.Member, f core.Frame) (push.Notification, bool) {
 	namespace, err := namespaceOf(m.Group)
-	if err != nil || len(namespace) != keySize || m.Role != roleClient {
+	if err != nil || len(namespace) != keySize || !takesPushes(m) {
 		return push.Notification{}, false
 	}
 	hint := push.Hint{App: push.Skald, Namespace: [32]byte(namespace), Text: d.text}

@@ -74,6 +74,10 @@ func (w *Waker) PushMessage(ctx context.Context, m *core.Member, seq int64, p *c
 
 // PushMessageAt is PushMessage for a push that must not go out before a time.
 func (w *Waker) PushMessageAt(ctx context.Context, m *core.Member, seq int64, p *core.MessagePush, at time.Time) error {
+	// A phone without a token still gets its job, which tells the sender that the phone cannot be woken.
+	if takesPushes := w.protocols.Of(m.Group).TakesPushes; takesPushes != nil && !takesPushes(m) {
+		return nil
+	}
 	return w.jobs.Send(ctx, PushBody{Group: m.Group, Member: m.Key, Seq: seq, Message: p}, at)
 }
 
