@@ -29,7 +29,7 @@ func TestPhoneConnects(t *testing.T) {
 		reads, writes int64
 	}{
 		"to an empty mailbox": {false, 8, 6},
-		"to a stored message": {true, 12, 8},
+		"to a stored message": {true, 12, 7},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

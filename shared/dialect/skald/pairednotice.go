@@ -18,11 +18,7 @@ import (
 //
 // A former member that has paired again awaits no decision, since the agent's list may already include it. Its notice
 // is delivered only until it has been confirmed once; see mailbox.Mailbox.NoticeOps.
-func (pr *pairer) resendPaired(ctx context.Context, c *core.Conn, agent *core.Member) error {
-	members, err := pr.deps.Members.List(ctx, c.Group, agent.Generation)
-	if err != nil {
-		return err
-	}
+func (pr *pairer) resendPaired(ctx context.Context, c *core.Conn, agent *core.Member, members []*core.Member) error {
 	for _, m := range members {
 		if !awaitsDecision(m) {
 			continue

@@ -20,21 +20,22 @@ type presence struct {
 // member as the group last saw it, or nil if that is unknown. announce repeats until its last broadcast agrees with the
 // member item, for retry.MaxAttempts rounds at most.
 func (p *presence) announce(ctx context.Context, group, key string, lastAnnounced *Member) error {
-	_, err := p.announceAndRead(ctx, group, key, lastAnnounced)
+	_, err := p.announceAndRead(ctx, group, key, lastAnnounced, nil)
 	return err
 }
 
 // announceAndRead is announce, and returns the member as it was read last; nil if there is none, or
-// it was not read.
-func (p *presence) announceAndRead(ctx context.Context, group, key string, lastAnnounced *Member) (*Member, error) {
+// it was not read. all are the members of the group, which it reads itself if that is nil.
+func (p *presence) announceAndRead(ctx context.Context, group, key string, lastAnnounced *Member, all []*Member) (_ *Member, err error) {
 	d := p.protocols.Of(group).Announcer
 	if d == nil {
 		return nil, nil
 	}
 	// The first round almost always broadcasts, so it takes the member from the list of recipients.
-	all, err := p.members.ListAll(ctx, group)
-	if err != nil {
-		return nil, err
+	if all == nil {
+		if all, err = p.members.ListAll(ctx, group); err != nil {
+			return nil, err
+		}
 	}
 	m := memberWithKey(all, key)
 	for range retry.MaxAttempts { // no pause: the group has wrong information meanwhile

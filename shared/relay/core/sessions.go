@@ -106,9 +106,10 @@ func (s *Sessions) Announce(ctx context.Context, group, key string) error {
 }
 
 // AnnounceJoined is Announce for the member of c. It returns the member as it was read after the announcement,
-// which saves the message store a read, or nil if it was not read.
-func (s *Sessions) AnnounceJoined(ctx context.Context, c *Conn) (*Member, error) {
-	return s.presence.announceAndRead(ctx, c.Group, c.Member, nil)
+// which saves the message store a read, or nil if it was not read. members is nil, or the group as the caller has listed
+// it after the join. An earlier list could lack a member that has connected meanwhile, and has seen this one as offline.
+func (s *Sessions) AnnounceJoined(ctx context.Context, c *Conn, members []*Member) (*Member, error) {
+	return s.presence.announceAndRead(ctx, c.Group, c.Member, nil, members)
 }
 
 // drainAttempts is the number of failed drains after which a connection is closed, so that its peer

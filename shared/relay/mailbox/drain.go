@@ -23,10 +23,16 @@ const tooLargeForFront = "too_large_for_front"
 // pauses when the pacer says so, and goes on when the peer has confirmed, or in a job. The caller
 // holds the member's lock. If the connection has just joined, the caller has already posted
 // everything that must precede the backlog.
-func (b *Mailbox) Drain(ctx context.Context, c *core.Conn) error { return b.DrainFrom(ctx, c, nil) }
+func (b *Mailbox) Drain(ctx context.Context, c *core.Conn) error { return b.drain(ctx, c, nil, false) }
 
-// DrainFrom is Drain for a caller that has just read the member of c. It reads the member itself if current is nil.
-func (b *Mailbox) DrainFrom(ctx context.Context, c *core.Conn, current *core.Member) (err error) {
+// DrainFrom is Drain for the handshake that has joined c, and must save c afterwards. That write has the progress of the
+// last page, which thus needs none of its own. If the handler dies before, the redelivered handshake joins again, and
+// its drain starts from the beginning anyway. current is the member as the caller has just read it, or nil.
+func (b *Mailbox) DrainFrom(ctx context.Context, c *core.Conn, current *core.Member) error {
+	return b.drain(ctx, c, current, true)
+}
+
+func (b *Mailbox) drain(ctx context.Context, c *core.Conn, current *core.Member, callerSaves bool) (err error) {
 	if isPaused(c) { // each call resumes a paused drain
 		c.Drain.AwaitedSeq = 0
 		if err := b.deps.Conns.SaveDrain(ctx, c); err != nil {
@@ -42,7 +48,7 @@ func (b *Mailbox) DrainFrom(ctx context.Context, c *core.Conn, current *core.Mem
 	}
 	// There is nothing to do if the member was removed, has left or replaced c, or was turned open by another run.
 	for m.exists() && m.isDrainingOn(c) {
-		if stop, err := b.drainPage(ctx, c, m, pace); err != nil || stop {
+		if stop, err := b.drainPage(ctx, c, m, pace, callerSaves); err != nil || stop {
 			return err
 		}
 		if m, err = b.queues.find(ctx, c.Group, c.Member); err != nil {
@@ -55,7 +61,7 @@ func (b *Mailbox) DrainFrom(ctx context.Context, c *core.Conn, current *core.Mem
 // drainPage posts the next page of the queue, and turns the member open if that was the last. stop says that the
 // member is open, that the drain has paused, or that c is gone or replaced. Otherwise the caller reads the member
 // again and goes on.
-func (b *Mailbox) drainPage(ctx context.Context, c *core.Conn, m recipient, pace *pacer) (stop bool, _ error) {
+func (b *Mailbox) drainPage(ctx context.Context, c *core.Conn, m recipient, pace *pacer, callerSaves bool) (stop bool, _ error) {
 	entries, err := b.queues.readPage(ctx, m.MailboxID, c.Drain.Posted, pace.room())
 	if err != nil {
 		return false, err
@@ -79,10 +85,13 @@ func (b *Mailbox) drainPage(ctx context.Context, c *core.Conn, m recipient, pace
 	if gone, err := postPage(ctx, c, m, entries, pace); err != nil || gone {
 		return gone, err
 	}
-	if err := b.saveProgress(ctx, c, pace); err != nil || pace.full {
-		return pace.full, err
+	isLastPage := !pace.full && c.Drain.Posted == m.tail()
+	if !isLastPage || !callerSaves {
+		if err := b.saveProgress(ctx, c, pace); err != nil || pace.full {
+			return pace.full, err
+		}
 	}
-	if c.Drain.Posted == m.tail() { // this saves the read of an empty page
+	if isLastPage { // this saves the read of an empty page
 		return b.turnOpen(ctx, m)
 	}
 	return false, nil
