@@ -15,7 +15,6 @@ import (
 	"github.com/aws/aws-lambda-go/events"
 	api "github.com/aws/aws-sdk-go-v2/service/apigatewaymanagementapi"
 	awssns "github.com/aws/aws-sdk-go-v2/service/sns"
-	awssqs "github.com/aws/aws-sdk-go-v2/service/sqs"
 	"github.com/aws/smithy-go"
 
 	"blindpost/internal/test/emulator/inprocess"
@@ -215,13 +214,14 @@ func (t *trace) onCall(ctx context.Context, c inprocess.Call, do func() error) e
 			t.add(c.Process, "deleted", inprocess.KindOf(op.Key))
 		}
 	}
-	switch in := c.Input.(type) {
-	case table.Key:
-		t.noteRead(c.Process, in)
-	case *awssqs.SendMessageInput:
+	for _, in := range c.Sends() {
 		if !isTimer(*in.MessageBody) {
 			t.add(c.Process, "queued", describeMessage(*in.MessageBody))
 		}
+	}
+	switch in := c.Input.(type) {
+	case table.Key:
+		t.noteRead(c.Process, in)
 	case *api.PostToConnectionInput:
 		t.addSent(ctx, c.Process, describeFrame(string(in.Data)))
 	case *api.DeleteConnectionInput:

@@ -70,7 +70,9 @@ var needed = map[reflect.Type]map[string][]string{
 		"TransactWriteItems": {"dynamodb:PutItem", "dynamodb:UpdateItem", "dynamodb:DeleteItem", "dynamodb:ConditionCheckItem"},
 	},
 	// A batch needs what a single call needs.
-	reflect.TypeFor[sqs.API](): {"SendMessage": {"sqs:SendMessage"}, "ChangeMessageVisibilityBatch": {"sqs:ChangeMessageVisibility"}},
+	reflect.TypeFor[sqs.API](): {
+		"SendMessage": {"sqs:SendMessage"}, "SendMessageBatch": {"sqs:SendMessage"}, "ChangeMessageVisibilityBatch": {"sqs:ChangeMessageVisibility"},
+	},
 	reflect.TypeFor[apigw.API](): {
 		"PostToConnection": {"execute-api:ManageConnections POST"}, "GetConnection": {"execute-api:ManageConnections GET"},
 		"DeleteConnection": {"execute-api:ManageConnections DELETE"},

@@ -35,6 +35,8 @@ import (
 	"net/netip"
 	"net/url"
 	"time"
+
+	"blindpost/shared/queue"
 )
 
 // Conn identifies one connection. It is opaque: a front puts into it what it needs to find
@@ -127,6 +129,8 @@ type ConnectEvent struct {
 	Query    url.Values
 	Header   http.Header
 	At       time.Time
+	// QueuesJobs says that the front queues ConnectResult.Jobs. One that makes a job of First thus sends all in one request.
+	QueuesJobs bool
 }
 
 // ConnectResult is the answer to an upgrade request.
@@ -148,6 +152,9 @@ type ConnectResult struct {
 	// before any other. (On API Gateway, which can post only after Connect has
 	// returned, the adapter makes a job of them.)
 	First []Message
+	// Jobs must be queued before the connection opens, and the upgrade must fail if one of them cannot be. The handler
+	// returns them only if ConnectEvent.QueuesJobs is set, and otherwise queues them itself.
+	Jobs []queue.Job
 	// Pipe says that the connection becomes a side of a pipe, see [Piper].
 	Pipe bool
 }

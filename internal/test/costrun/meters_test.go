@@ -38,12 +38,12 @@ func (s *simulation) call(_ context.Context, c inprocess.Call, do func() error) 
 		s.provider.count(c)
 	}
 	time.Sleep(takes)
-	switch in := c.Input.(type) {
-	case *awssqs.SendMessageInput:
-		if err := s.queues.admit(*in.QueueUrl, aws.ToString(in.MessageGroupId), *in.MessageBody); err != nil {
+	if sent := c.Sends(); sent != nil {
+		if err := s.queues.admit(sent...); err != nil {
 			return err
 		}
-	case *awssqs.ChangeMessageVisibilityBatchInput:
+	}
+	if in, ok := c.Input.(*awssqs.ChangeMessageVisibilityBatchInput); ok {
 		s.queues.count(*in.QueueUrl, func(u *cost.Queue) { u.Postpones++ })
 	}
 	return do()
@@ -58,7 +58,7 @@ func classify(c inprocess.Call) (step, time.Duration) {
 		return stepTransaction, transactTime
 	case *api.PostToConnectionInput:
 		return stepPost, postTime
-	case *awssqs.SendMessageInput:
+	case *awssqs.SendMessageInput, *awssqs.SendMessageBatchInput:
 		return stepJob, sendTime
 	}
 	switch c.Service {
@@ -94,15 +94,19 @@ func (q *queues) count(url string, add func(*cost.Queue)) {
 // requests returns how many requests SQS bills for a payload: one for each started 64 KiB.
 func requests(bytes int) float64 { return float64(max(1, (bytes+64<<10-1)/(64<<10))) }
 
-// admit counts a message that is about to be sent, unless a quota refuses it.
-func (q *queues) admit(url, group, body string) error {
-	if strings.Contains(body, "."+mailbox.JobAckTimeout+`"`) {
-		q.ackTimeouts.Add(1)
+// admit counts a request that is about to send messages to one queue, unless a quota refuses it.
+func (q *queues) admit(messages ...*awssqs.SendMessageInput) error {
+	size := 0
+	for _, m := range messages {
+		if strings.Contains(*m.MessageBody, "."+mailbox.JobAckTimeout+`"`) {
+			q.ackTimeouts.Add(1)
+		}
+		if group := aws.ToString(m.MessageGroupId); group != "" && !q.quotas.queued(group) {
+			return errThrottled
+		}
+		size += len(*m.MessageBody)
 	}
-	if group != "" && !q.quotas.queued(group) {
-		return errThrottled
-	}
-	q.count(url, func(u *cost.Queue) { u.Sends += requests(len(body)) })
+	q.count(*messages[0].QueueUrl, func(u *cost.Queue) { u.Sends += requests(size) })
 	return nil
 }
 

@@ -137,14 +137,10 @@ func CheckPath(path string) error {
 }
 
 // Connect accepts every connection: the token comes with hello.
-func (d *Dialect) Connect(ctx context.Context, c *core.Conn, _ gateway.ConnectEvent) (gateway.ConnectResult, error) {
+func (d *Dialect) Connect(_ context.Context, c *core.Conn, _ gateway.ConnectEvent) (gateway.ConnectResult, error) {
 	// A Connect that is redelivered after the hello needs no deadline.
 	if _, authenticated := sessionOf(c); !authenticated {
-		at := c.At.Add(d.lim().HelloTimeout)
-		if err := d.deps.Jobs.Schedule(ctx, d, jobHello, []byte(c.ID), at); err != nil {
-			return gateway.ConnectResult{}, err
-		}
-		c.OpenBy(at) // or a slow Connect could save its record after that job has run, and never be closed
+		c.OpenBy(c.At.Add(d.lim().HelloTimeout), jobHello)
 	}
 	l := d.lim()
 	return gateway.ConnectResult{ReadLimit: l.MaxFrame, PingEvery: l.PingEvery, IdleAfter: l.IdleAfter}, nil

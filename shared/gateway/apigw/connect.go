@@ -29,10 +29,8 @@ func (a *Adapter) Connect(ctx context.Context, e events.APIGatewayWebsocketProxy
 	if !res.Accepted() {
 		return refusal(res), nil
 	}
-	if len(res.First) > 0 {
-		if err := a.sendFirst(ctx, ev.Conn, ev.At, res.First); err != nil {
-			return events.APIGatewayProxyResponse{}, err
-		}
+	if err := a.queueJobs(ctx, ev, res); err != nil {
+		return events.APIGatewayProxyResponse{}, err
 	}
 	out := events.APIGatewayProxyResponse{StatusCode: http.StatusOK}
 	// A client that offers subprotocols fails if the server chooses none.
@@ -82,6 +80,8 @@ func (a *Adapter) connectEvent(ctx context.Context, e events.APIGatewayWebsocket
 	ev := gateway.ConnectEvent{
 		Conn: c, Header: Headers(e.Headers, e.MultiValueHeaders), Path: a.o.DefaultPath, At: a.at(rc.ConnectedAt),
 		Query: merge(e.QueryStringParameters, e.MultiValueQueryStringParameters, func(name string) string { return name }),
+
+		QueuesJobs: true,
 	}
 	ev.RemoteIP = a.RemoteIP(ctx, rc.Identity.SourceIP, ev.Header)
 	if a.o.OriginHeader != "" {

@@ -29,21 +29,34 @@ type firstMessage struct {
 	Text bool   `json:"t,omitempty"`
 }
 
-// sendFirst sends the job. A $connect whose answer was lost is repeated, with the same
-// first messages. The job is sent with Once, so that the peer gets them once.
-func (a *Adapter) sendFirst(ctx context.Context, c gateway.Conn, at time.Time, first []gateway.Message) error {
+// queueJobs sends the jobs of an accepted connection together: the handler's, and the one for the first messages.
+func (a *Adapter) queueJobs(ctx context.Context, e gateway.ConnectEvent, res gateway.ConnectResult) error {
+	jobs := res.Jobs
+	if len(res.First) > 0 {
+		first, err := firstJob(e.Conn, e.At, res.First)
+		if err != nil {
+			return err
+		}
+		jobs = append(jobs, first)
+	}
+	if err := queue.SendBatch(ctx, a.o.Queue, jobs...); err != nil {
+		return fmt.Errorf("failed to queue the jobs of a new connection: %w", err)
+	}
+	return nil
+}
+
+// firstJob makes the job. A $connect whose answer was lost is repeated, with the same
+// first messages. The job has Once, so that the peer gets them once.
+func firstJob(c gateway.Conn, at time.Time, first []gateway.Message) (queue.Job, error) {
 	b := firstBody{Conn: c, At: at.UnixMilli()}
 	for _, m := range first {
 		b.Messages = append(b.Messages, firstMessage{Data: m.Data, Text: m.Text})
 	}
 	body, err := json.Marshal(b)
 	if err != nil {
-		return fmt.Errorf("failed to encode the first messages: %w", err)
+		return queue.Job{}, fmt.Errorf("failed to encode the first messages: %w", err)
 	}
-	if err := a.o.Queue.Send(ctx, queue.Job{Kind: JobFirst, Group: string(c), Once: true, Body: body}); err != nil {
-		return fmt.Errorf("failed to queue the first messages: %w", err)
-	}
-	return nil
+	return queue.Job{Kind: JobFirst, Group: string(c), Once: true, Body: body}, nil
 }
 
 // Job wraps the handler of a queue: it runs the jobs of the adapter and gives the

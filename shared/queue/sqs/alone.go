@@ -6,6 +6,8 @@ import (
 	"strings"
 	"time"
 
+	awssqs "github.com/aws/aws-sdk-go-v2/service/sqs"
+
 	"blindpost/shared/queue"
 )
 
@@ -35,15 +37,15 @@ func pauseOf(err error) time.Duration {
 // alone reports whether m is the only job in its message group.
 func (m Message) alone() bool { return strings.HasPrefix(m.Group, alonePrefix) }
 
-// sendAlone puts a job into the FIFO queue, in a message group of its own. The parameter left is the job's
+// aloneMessage makes a job a message of the FIFO queue, in a group of its own. The parameter left is the job's
 // remaining delay. It counts from the SQS timestamp since, or from now if that is zero.
-func (q *Queue) sendAlone(ctx context.Context, j queue.Job, left time.Duration, since time.Time) error {
+func (q *Queue) aloneMessage(j queue.Job, left time.Duration, since time.Time) (*awssqs.SendMessageInput, error) {
 	body, err := encodeJob(j, left, since)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	id := q.o.NewID()
-	return q.sendOrdered(ctx, alonePrefix+id, id, body)
+	return q.orderedMessage(alonePrefix+id, id, body), nil
 }
 
 // waitAlone postpones a job that is not due yet. wait is the delay that remains now, and left is the delay
@@ -55,7 +57,11 @@ func (q *Queue) sendAlone(ctx context.Context, j queue.Job, left time.Duration, 
 // passed.
 func (q *Queue) waitAlone(ctx context.Context, m Message, j queue.Job, wait, left time.Duration) error {
 	if m.Attempt > 1 {
-		return q.sendAlone(ctx, j, left, m.sent)
+		in, err := q.aloneMessage(j, left, m.sent)
+		if err != nil {
+			return err
+		}
+		return q.send(ctx, in)
 	}
 	return earlyError{(min(wait, maxHidden) + time.Second - 1).Truncate(time.Second)}
 }

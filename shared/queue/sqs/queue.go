@@ -17,6 +17,7 @@ import (
 // API is the part of *sqs.Client that this package uses.
 type API interface {
 	SendMessage(context.Context, *awssqs.SendMessageInput, ...func(*awssqs.Options)) (*awssqs.SendMessageOutput, error)
+	SendMessageBatch(context.Context, *awssqs.SendMessageBatchInput, ...func(*awssqs.Options)) (*awssqs.SendMessageBatchOutput, error)
 	ChangeMessageVisibilityBatch(context.Context, *awssqs.ChangeMessageVisibilityBatchInput, ...func(*awssqs.Options)) (*awssqs.ChangeMessageVisibilityBatchOutput, error)
 }
 
@@ -70,16 +71,25 @@ func (q *Queue) Send(ctx context.Context, j queue.Job) error {
 
 // sendIn sends a job that is to run after a time.
 func (q *Queue) sendIn(ctx context.Context, j queue.Job, wait time.Duration) error {
+	in, err := q.messageFor(j, wait)
+	if err != nil {
+		return err
+	}
+	return q.send(ctx, in)
+}
+
+// messageFor chooses the queue and the message group of a job that is to run after a time.
+func (q *Queue) messageFor(j queue.Job, wait time.Duration) (*awssqs.SendMessageInput, error) {
 	if j.Kind == "" {
-		return errors.New("failed to send a job: it has no kind")
+		return nil, errors.New("failed to send a job: it has no kind")
 	}
 	if q.o.Standard == "" && (j.Group == "" || wait > 0) {
-		return q.sendAlone(ctx, j, wait, time.Time{})
+		return q.aloneMessage(j, wait, time.Time{})
 	}
 	delay := delayOf(wait)
 	body, err := encodeJob(j, max(0, wait-time.Duration(delay)*time.Second), time.Time{})
 	if err != nil {
-		return err
+		return nil, err
 	}
 	if j.Group != "" && delay == 0 && q.o.FIFO != "" {
 		group := q.o.GroupID(j.Group)
@@ -87,22 +97,19 @@ func (q *Queue) sendIn(ctx context.Context, j queue.Job, wait time.Duration) err
 		if j.Once {
 			id = groupID(j.Kind + "/" + j.Group) // same rules as for a group
 		}
-		return q.sendOrdered(ctx, group, id, body)
+		return q.orderedMessage(group, id, body), nil
 	}
-	in := &awssqs.SendMessageInput{QueueUrl: &q.o.Standard, MessageBody: &body, DelaySeconds: delay}
-	return q.send(ctx, in)
+	return &awssqs.SendMessageInput{QueueUrl: &q.o.Standard, MessageBody: &body, DelaySeconds: delay}, nil
 }
 
 // SendOrdered puts a message into the FIFO queue, at the end of a message group.
 func (q *Queue) SendOrdered(ctx context.Context, group, body string) error {
-	return q.sendOrdered(ctx, group, q.o.NewID(), body)
+	return q.send(ctx, q.orderedMessage(group, q.o.NewID(), body))
 }
 
-func (q *Queue) sendOrdered(ctx context.Context, group, id, body string) error {
+func (q *Queue) orderedMessage(group, id, body string) *awssqs.SendMessageInput {
 	group = groupID(group)
-	return q.send(ctx, &awssqs.SendMessageInput{
-		QueueUrl: &q.o.FIFO, MessageBody: &body, MessageGroupId: &group, MessageDeduplicationId: &id,
-	})
+	return &awssqs.SendMessageInput{QueueUrl: &q.o.FIFO, MessageBody: &body, MessageGroupId: &group, MessageDeduplicationId: &id}
 }
 
 func (q *Queue) send(ctx context.Context, in *awssqs.SendMessageInput) error {

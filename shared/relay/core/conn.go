@@ -8,6 +8,7 @@ import (
 
 	"blindpost/internal/util/rate"
 	"blindpost/shared/gateway"
+	"blindpost/shared/queue"
 	"blindpost/shared/table"
 )
 
@@ -77,7 +78,7 @@ type Conn struct {
 	// Valid during one event only.
 	frame      string             // the front's id of the current frame; empty if the front never redelivers
 	again      bool               // this Connect is a redelivery
-	openBy     time.Time          // the deadline for this Connect, if any
+	timeout    *queue.Job         // the job that this Connect has to schedule, if any; see OpenBy
 	pause      time.Duration      // the delay before the next frame is handled
 	fromCache  bool               // the record comes from the cache, and must not be saved; see lambda_cache.go
 	prefetched *prefetchedMembers // on Lambda: the members that were read ahead for this message
@@ -147,10 +148,12 @@ func (c *Conn) MailboxID() string { return c.mailboxID }
 // and its answer was lost. The protocol must then give the same answer.
 func (c *Conn) Again() bool { return c.again }
 
-// OpenBy sets a deadline during Connect: the connection is refused if its record is not saved by then. A protocol
-// schedules a job for that time, which closes a peer that has not authenticated. If a slow Connect saved the record
-// after that job had found none, the peer could stay for ever.
-func (c *Conn) OpenBy(at time.Time) { c.openBy = at }
+// OpenBy sets a deadline during Connect. Once the record is saved, the core schedules the protocol's job of this kind for
+// that time, with the connection's id as its body. That job closes a peer that has not authenticated. A Connect that
+// passes the deadline is refused, because the job cannot close a connection that has yet to open.
+func (c *Conn) OpenBy(at time.Time, kind string) {
+	c.timeout = &queue.Job{Kind: c.Dialect + "." + kind, Body: []byte(c.ID), At: at}
+}
 
 // Pause delays the connection's following frames by d, which must be much shorter than a handler's
 // timeout. It throttles a peer whose frame is over a limit but must not be refused. Lambda ignores

@@ -106,17 +106,23 @@ func (s *Sessions) open(ctx context.Context, p *Protocol, e gateway.ConnectEvent
 	if err != nil {
 		return res, err
 	}
-	return s.refuseIfLate(ctx, c, e, res)
+	return s.enforceDeadline(ctx, c, e, res)
 }
 
-// refuseIfLate enforces [Conn.OpenBy].
-func (s *Sessions) refuseIfLate(ctx context.Context, c *Conn, e gateway.ConnectEvent, res gateway.ConnectResult) (gateway.ConnectResult, error) {
-	if c.openBy.IsZero() || s.env.Now().Before(c.openBy) {
+// enforceDeadline implements [Conn.OpenBy] for an accepted connection whose record is saved.
+func (s *Sessions) enforceDeadline(ctx context.Context, c *Conn, e gateway.ConnectEvent, res gateway.ConnectResult) (gateway.ConnectResult, error) {
+	switch {
+	case c.timeout == nil:
+		return res, nil
+	case !s.env.Now().Before(c.timeout.At):
+		s.env.Observer.Refused(c.Dialect, "internal")
+		s.env.Log.WarnContext(ctx, "a connection has taken too long to open", "conn", c.ID)
+		return Refuse(http.StatusServiceUnavailable, "busy", "the relay is too slow at the moment", noRetryAfter), s.Disconnect(ctx, abnormalEnd(e))
+	case e.QueuesJobs:
+		res.Jobs = append(res.Jobs, *c.timeout)
 		return res, nil
 	}
-	s.env.Observer.Refused(c.Dialect, "internal")
-	s.env.Log.WarnContext(ctx, "a connection has taken too long to open", "conn", c.ID)
-	return Refuse(http.StatusServiceUnavailable, "busy", "the relay is too slow at the moment", noRetryAfter), s.Disconnect(ctx, abnormalEnd(e))
+	return res, s.jobs.enqueue(ctx, *c.timeout)
 }
 
 // repeatConnect answers a Connect from the record that an earlier delivery has saved. It saves
@@ -136,7 +142,7 @@ func (s *Sessions) repeatConnect(ctx context.Context, p *Protocol, c *Conn, e ga
 		return res, err
 	}
 	if res.Accepted() {
-		return s.refuseIfLate(ctx, c, e, res)
+		return s.enforceDeadline(ctx, c, e, res)
 	}
 	// The first delivery was accepted, and this one is not. No front reports the end of a refused connection, so the
 	// record and any join are undone here.

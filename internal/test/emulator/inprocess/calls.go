@@ -11,6 +11,7 @@ import (
 	awssns "github.com/aws/aws-sdk-go-v2/service/sns"
 	awssqs "github.com/aws/aws-sdk-go-v2/service/sqs"
 
+	"blindpost/internal/test/emulator/sqstest"
 	"blindpost/shared/gateway/apigw"
 	"blindpost/shared/lambda/brake"
 	"blindpost/shared/lambda/wiring"
@@ -47,6 +48,17 @@ func (c Call) Writes() []table.Op {
 		return []table.Op{in}
 	case []table.Op:
 		return in
+	}
+	return nil
+}
+
+// Sends returns the messages that a call sends to a queue, and nil for any other call.
+func (c Call) Sends() []*awssqs.SendMessageInput {
+	switch in := c.Input.(type) {
+	case *awssqs.SendMessageInput:
+		return []*awssqs.SendMessageInput{in}
+	case *awssqs.SendMessageBatchInput:
+		return sqstest.Unbatch(in)
 	}
 	return nil
 }
@@ -142,6 +154,10 @@ func (c clients) Transact(ctx context.Context, ops []table.Op) error {
 
 func (c clients) SendMessage(ctx context.Context, in *awssqs.SendMessageInput, o ...func(*awssqs.Options)) (*awssqs.SendMessageOutput, error) {
 	return callSDK(ctx, c, ServiceQueue, c.stack.Queues.SendMessage, in, o)
+}
+
+func (c clients) SendMessageBatch(ctx context.Context, in *awssqs.SendMessageBatchInput, o ...func(*awssqs.Options)) (*awssqs.SendMessageBatchOutput, error) {
+	return callSDK(ctx, c, ServiceQueue, c.stack.Queues.SendMessageBatch, in, o)
 }
 
 func (c clients) ChangeMessageVisibilityBatch(ctx context.Context, in *awssqs.ChangeMessageVisibilityBatchInput, o ...func(*awssqs.Options)) (*awssqs.ChangeMessageVisibilityBatchOutput, error) {

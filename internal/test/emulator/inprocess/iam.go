@@ -61,6 +61,8 @@ func (s *Stack) permissionFor(input any) Permission {
 		return Permission{"dynamodb:Scan", stackspec.Table}
 	case *awssqs.SendMessageInput:
 		return Permission{"sqs:SendMessage", s.queueAt(*in.QueueUrl)}
+	case *awssqs.SendMessageBatchInput:
+		return Permission{"sqs:SendMessage", s.queueAt(*in.QueueUrl)}
 	case *awssqs.ChangeMessageVisibilityBatchInput:
 		return Permission{"sqs:ChangeMessageVisibility", s.queueAt(*in.QueueUrl)}
 	case *api.PostToConnectionInput:

@@ -43,6 +43,8 @@ func (s *sqsServer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	switch action := strings.TrimPrefix(r.Header.Get("X-Amz-Target"), "AmazonSQS."); action {
 	case "SendMessage":
 		out, err = s.send(r.Context(), body)
+	case "SendMessageBatch":
+		out, err = s.sendBatch(r.Context(), body)
 	case "ChangeMessageVisibilityBatch":
 		out, err = s.postpone(r.Context(), body)
 	default:
@@ -92,8 +94,36 @@ func (s *sqsServer) send(ctx context.Context, body []byte) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	sum := md5.Sum([]byte(in.MessageBody)) // the client checks it
-	return map[string]string{"MessageId": aws.ToString(out.MessageId), "MD5OfMessageBody": hex.EncodeToString(sum[:])}, nil
+	return accepted(out.MessageId, in.MessageBody), nil
+}
+
+// accepted is the answer for a message that a queue has taken.
+func accepted(messageID *string, body string) map[string]string {
+	sum := md5.Sum([]byte(body)) // the client checks it
+	return map[string]string{"MessageId": aws.ToString(messageID), "MD5OfMessageBody": hex.EncodeToString(sum[:])}
+}
+
+func (s *sqsServer) sendBatch(ctx context.Context, body []byte) (any, error) {
+	var in awssqs.SendMessageBatchInput // its fields have the names of the protocol
+	if err := json.Unmarshal(body, &in); err != nil {
+		return nil, err
+	}
+	in.QueueUrl = s.known(aws.ToString(in.QueueUrl))
+	res, err := s.queues.SendMessageBatch(ctx, &in)
+	if err != nil {
+		return nil, err
+	}
+	bodies := map[string]string{}
+	for _, e := range in.Entries {
+		bodies[*e.Id] = aws.ToString(e.MessageBody)
+	}
+	successful := []map[string]string{}
+	for _, e := range res.Successful {
+		entry := accepted(e.MessageId, bodies[*e.Id])
+		entry["Id"] = *e.Id
+		successful = append(successful, entry)
+	}
+	return map[string]any{"Successful": successful, "Failed": res.Failed}, nil
 }
 
 func (s *sqsServer) postpone(ctx context.Context, body []byte) (any, error) {

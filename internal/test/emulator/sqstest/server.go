@@ -169,6 +169,52 @@ func (s *Server) SendMessage(ctx context.Context, in *awssqs.SendMessageInput, _
 	if err != nil {
 		return nil, err
 	}
+	return s.add(q, in)
+}
+
+// Unbatch returns the messages of a batch.
+func Unbatch(in *awssqs.SendMessageBatchInput) (messages []*awssqs.SendMessageInput) {
+	for _, e := range in.Entries {
+		messages = append(messages, &awssqs.SendMessageInput{
+			QueueUrl: in.QueueUrl, MessageBody: e.MessageBody, DelaySeconds: e.DelaySeconds,
+			MessageGroupId: e.MessageGroupId, MessageDeduplicationId: e.MessageDeduplicationId,
+		})
+	}
+	return messages
+}
+
+// SendMessageBatch implements sqs.API. The request is the action "SendMessageBatch" of [Server.Fail], and each entry a
+// "SendMessage". As in SQS, an entry that fails is only listed in a successful answer.
+func (s *Server) SendMessageBatch(ctx context.Context, in *awssqs.SendMessageBatchInput, _ ...func(*awssqs.Options)) (*awssqs.SendMessageBatchOutput, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	_, err := s.find(ctx, "SendMessageBatch", in.QueueUrl)
+	switch {
+	case err != nil:
+		return nil, err
+	case len(in.Entries) == 0:
+		return nil, &types.EmptyBatchRequest{}
+	case len(in.Entries) > 10:
+		return nil, &types.TooManyEntriesInBatchRequest{}
+	}
+	out := &awssqs.SendMessageBatchOutput{}
+	for i, m := range Unbatch(in) {
+		var sent *awssqs.SendMessageOutput
+		q, err := s.find(ctx, "SendMessage", in.QueueUrl)
+		if err == nil {
+			sent, err = s.add(q, m)
+		}
+		if err != nil {
+			out.Failed = append(out.Failed, types.BatchResultErrorEntry{Id: in.Entries[i].Id, Code: new(err.Error())})
+			continue
+		}
+		out.Successful = append(out.Successful, types.SendMessageBatchResultEntry{Id: in.Entries[i].Id, MessageId: sent.MessageId})
+	}
+	return out, nil
+}
+
+// add puts a message into a queue. The caller holds the mutex.
+func (s *Server) add(q *queueState, in *awssqs.SendMessageInput) (*awssqs.SendMessageOutput, error) {
 	if err := q.check(in); err != nil {
 		return nil, err
 	}
