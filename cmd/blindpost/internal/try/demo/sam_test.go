@@ -82,8 +82,8 @@ func testControl(t *testing.T) {
 	invoke := func(function, sample string) string {
 		return "sam local invoke " + function + " --event functions/sweeper/testdata/control-" + sample + ".json" + localImage
 	}
-	wantOutput(t, invoke("Control", "admit"), `"label":"pro"`)
-	wantOutput(t, invoke("Reader", "list"), `"label":"pro"`)
+	wantOutput(t, invoke("Control", "admit"), `"label": "pro"`)
+	wantOutput(t, invoke("Reader", "list"), `"label": "pro"`)
 	wantOutput(t, invoke("Reader", "admit"), `"invalid"`)
 }
 
