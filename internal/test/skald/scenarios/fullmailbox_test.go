@@ -108,8 +108,9 @@ func TestAnAlarmAndItsEndSurviveAnUrgentFloodUnderTheirName(t *testing.T) {
 
 		phone.wake()
 		got := phone.read()
-		if len(got) != 200 || got[0] != anAlarm || !strings.HasPrefix(got[1], "It was silent") || !slices.Equal(got[2:], flood) {
-			t.Errorf("the phone reads %q, want the alarm, its end, and the newest of the flood", got)
+		hasEnd := len(got) > 0 && strings.HasPrefix(got[0], "It was silent")
+		if phone.alarms.Load() != 1 || !hasEnd || !slices.Equal(got[1:], flood) {
+			t.Errorf("the phone has %d alarms and reads %q, want the alarm, its end, and the newest of the flood", phone.alarms.Load(), got)
 		}
 	})
 }

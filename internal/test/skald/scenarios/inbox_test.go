@@ -114,12 +114,12 @@ type webApp struct {
 	client *skald.Client
 	clock  time.Duration
 
+	// alarms counts those that have arrived. It does not decrypt them.
+	alarms atomic.Int64
+
 	notesMu sync.Mutex
 	notes   []string
 }
-
-// anAlarm is what a webApp reads of an alarm, which it does not decrypt.
-const anAlarm = "an alarm"
 
 // app pairs a phone with a push token, lets it announce its features, and disconnects it.
 func (d *computer) app() *webApp {
@@ -152,9 +152,7 @@ func (a *webApp) handle(_ context.Context, e skald.Event) {
 	case skald.Dropped:
 		var alarm interface{ SealedAlarm() skald.Sealed }
 		if errors.As(e.Err, &alarm) {
-			a.notesMu.Lock()
-			defer a.notesMu.Unlock()
-			a.notes = append(a.notes, anAlarm)
+			a.alarms.Add(1)
 		}
 	case skald.Message:
 		replies, err := a.Receive(string(e.Payload.Kind), e.Payload.Body)
