@@ -21,7 +21,7 @@ func TestTheCodeOfAFailureIsItsErrorType(t *testing.T) {
 		Table: func(context.Context) (table.Table, error) { return nil, table.ErrBusy },
 	})
 	_, err = handler{app, wiring.Control}.Invoke(t.Context(), []byte(`{"do":"list"}`))
-	//nolint:errorlint // Lambda's runtime library does not unwrap it either
+	// Lambda's runtime library does not unwrap the error either.
 	if got, _ := err.(messages.InvokeResponse_Error); got.Type != "failed" || got.Message != table.ErrBusy.Error() {
 		t.Errorf("Invoke without a table = %#v, want the errorType failed", err)
 	}
