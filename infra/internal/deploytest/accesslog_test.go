@@ -105,11 +105,13 @@ func (e *emulator) physicalIDs(t *testing.T, stack string) map[string]string {
 }
 
 // unpackRelease returns a folder with the code of a commit. With today's dependencies it needs no download, and the CDK
-// is not compiled a second time. The table in memory, which no stack uses, is today's too, because its library has a new path.
+// is not compiled a second time. The table in memory and package rawjson are today's too, because go.mod lacks
+// their former libraries.
 func unpackRelease(t *testing.T, commit string) string {
 	folder := t.TempDir()
 	const unpack = `cd "$0"; git archive "$1" | tar -xC "$2"; cp go.mod go.sum "$2"; go -C "$2" mod edit -module blindpost
-		for file in shared/table/mem/*.go; do sed "s,$(go list -m),blindpost," "$file" >"$2/$file"; done`
+		mkdir -p "$2/internal/util/rawjson"
+		for file in shared/table/mem/*.go internal/util/rawjson/rawjson.go; do sed "s,$(go list -m),blindpost," "$file" >"$2/$file"; done`
 	start(t, os.Environ(), "sh", "-ec", unpack, root, commit, folder).Input("").Ends(0)
 	return folder
 }
