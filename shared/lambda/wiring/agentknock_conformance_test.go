@@ -4,7 +4,6 @@ package wiring_test
 
 import (
 	"net/http"
-	"net/http/httptest"
 	"slices"
 	"sync"
 	"testing"
@@ -59,11 +58,4 @@ func TestAgentknockConformance(t *testing.T) {
 			Log: h.log.Bytes,
 		}
 	})
-}
-
-// httpAPI starts an emulated HTTP API between CloudFront and functions/connect.
-func (h *stack) httpAPI() *httptest.Server {
-	s := httptest.NewTLSServer(h.EndpointsAPI(edgeSecret))
-	h.t.Cleanup(s.Close)
-	return s
 }

@@ -3,6 +3,7 @@ package wiring_test
 import (
 	"context"
 	"log/slog"
+	"net/http/httptest"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -134,3 +135,10 @@ const (
 	fcmARN      = "arn:aws:secretsmanager:eu-central-1:000000000000:secret:fcm"
 	fcmDirectly = "BLINDPOST_PUSH_FCM_ACCOUNT_ARN=" + fcmARN
 )
+
+// httpAPI starts an emulated HTTP API between CloudFront and functions/connect.
+func (h *stack) httpAPI() *httptest.Server {
+	s := httptest.NewTLSServer(h.EndpointsAPI(edgeSecret))
+	h.t.Cleanup(s.Close)
+	return s
+}
