@@ -31,6 +31,22 @@ func TestCancelledWaitConnectedIsNoTimeout(t *testing.T) {
 	})
 }
 
+func TestWaitConnectedAfterReconnectWaitsForTheNextConnection(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		agent := newPipeRelay(t).agent(t, nil)
+		for range 20 {
+			synctest.Wait()
+			agent.Reconnect()
+			if err := agent.WaitConnected(t.Context()); err != nil {
+				t.Fatal(err)
+			}
+			if _, err := agent.StartPairing(t.Context(), 0); err != nil {
+				t.Fatalf("StartPairing after Reconnect and WaitConnected = %v, want a code", err)
+			}
+		}
+	})
+}
+
 func TestWaitConnectedReportsTheLastCause(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newPipeRelay(t)

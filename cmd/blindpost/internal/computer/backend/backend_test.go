@@ -159,8 +159,9 @@ type phone struct {
 // scan returns a phone that waits for its approval.
 func scan(w *bubble.World, b *harness.Backend, changes ...func(*skald.ClientConfig)) *phone {
 	var r struct{ Result struct{ Code string } }
-	if err := json.Unmarshal([]byte(b.Call("pair", "")), &r); err != nil {
-		w.T.Fatal(err)
+	response := b.Call("pair", "")
+	if err := json.Unmarshal([]byte(response), &r); err != nil || r.Result.Code == "" {
+		w.T.Fatalf("pair = %s, want a code", response)
 	}
 	p := &phone{messages: make(chan skald.Message, 2*maxUnsent), network: &proxy{w: w}}
 	onEvent := func(_ context.Context, e skald.Event) {
@@ -330,6 +331,7 @@ func TestACallNamesAnOutageWhileAMessageIsHeld(t *testing.T) {
 		must(p.Submit(t.Context(), must(p.NewPayload("job", nil))))
 		b.Event(`{"kind":"job"}`)
 		w.Shutdown(0)
+		w.Settle() // until the child has read the close frame
 		wantReason(t, b.Call("pair", ""), "not_connected")
 		b.Shows("connection refused")
 		b.Ack()

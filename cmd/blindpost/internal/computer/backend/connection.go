@@ -35,9 +35,7 @@ func (s *server) notConnected() *failure {
 
 // awaitConnection cuts short the pause after a failed attempt, because the operator may just have admitted this computer.
 func (s *server) awaitConnection(ctx context.Context, deadline time.Time) error {
-	if s.connectionError() != nil {
-		s.agent.Reconnect()
-	}
+	s.agent.RetryIfDown()
 	ctx, cancel := context.WithDeadline(ctx, deadline)
 	defer cancel()
 	switch {
