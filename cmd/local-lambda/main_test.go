@@ -5,6 +5,7 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
+	"os"
 	"regexp"
 	"strings"
 	"testing"
@@ -22,8 +23,23 @@ import (
 )
 
 func TestDemo(t *testing.T) {
-	if out := wantDemo(t); !strings.Contains(out, "A table in memory") {
+	out := wantDemo(t)
+	if !strings.Contains(out, "A table in memory") {
 		t.Errorf("the demo printed\n%swant a table in memory", out)
+	}
+	readme, err := os.ReadFile("../../README.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	excerpt := regexp.MustCompile("(?s)make demo-lambda.*?```text\n(.*?)```").FindSubmatch(readme)
+	if excerpt == nil {
+		t.Fatal("README.md has no excerpt of the trace")
+	}
+	// Invocations run concurrently, so the order of their rows is not compared.
+	for row := range strings.Lines(unwrap(string(excerpt[1]))) {
+		if !strings.Contains(unwrap(out), row) {
+			t.Errorf("the demo printed\n%swant the row %q of README.md", out, row)
+		}
 	}
 }
 

@@ -240,13 +240,13 @@ await test("the README from top to bottom", { timeout: 15 * 60e3 }, async (t) =>
   for (const state of [[], ["--state", `${clone}/blindpost-data/trial.json`]]) {
     t.after(() => execFileSync("env", [...environment, binary, "daemon", "stop", ...state], { stdio: "pipe" }));
   }
-  assert.deepEqual(trials, ["make demo-lambda", "make run", "make test"]); // CI runs the last as a step of its own
+  assert.deepEqual(trials, ["make demo-lambda", "make run-lambda", "make test"]); // CI runs the last as a step of its own
   for (const time of ["first", "second"]) await t.test(`the ${time} make demo-lambda`, (t) => succeeds(startTarget(t, stage, "demo-lambda")));
-  await t.test("after make run, two pasted commands lead to a request that rings and is approved", (t) => firstRun(t, stage));
-  await t.test("the second make run has a new demo and the same pairing", (t) => secondRun(t, stage));
   await t.test("the first make run-lambda", (t) => runLambda(t, stage, 0));
   await t.test("the second make run-lambda has the same pairing", (t) => restartLambda(t, stage));
   await t.test("make run-lambda after starting afresh", (t) => runLambda(t, stage, 1));
+  await t.test("after make run, two pasted commands lead to a request that rings and is approved", (t) => firstRun(t, stage));
+  await t.test("the second make run has a new demo and the same pairing", (t) => secondRun(t, stage));
   await t.test("make install, setup and the app's commands", (t) => realUse(t, stage));
   assert.deepEqual(service.faults, []);
 });
