@@ -224,7 +224,7 @@ func (c *clientChat) who(key skald.PublicKey) string {
 
 func (c *clientChat) ended(err error) {
 	if errors.Is(err, skald.ErrRevoked) {
-		c.screen.Warn("The agent has taken back its permission, or the relay has forgotten this client after a week without a connection. To pair again: `blindpost client --pair CODE`")
+		c.screen.Warn("The agent has taken back its permission, or the relay has forgotten this client. To pair again: `blindpost client --pair CODE`")
 	} else {
 		c.screen.Warn("Stopped: %s.", dial.Explain(err))
 	}
