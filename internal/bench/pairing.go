@@ -1,6 +1,7 @@
 package bench
 
 import (
+	"cmp"
 	"crypto/rand"
 	"encoding/hex"
 	"fmt"
@@ -34,7 +35,7 @@ func (pool *connPool) pairUp() (*pairedAgent, error) {
 			return nil, fmt.Errorf("failed to generate a token: %w", err)
 		}
 	}
-	h.deviceToken = hex.EncodeToString(device[:]) // real phones have a push token too
+	h.deviceToken = cmp.Or(pool.target.Subscription, hex.EncodeToString(device[:])) // real phones have a push token too
 	if h.agentConn, err = pool.connect(skald.AgentAuth(h.agent)); err != nil {
 		return nil, err
 	}

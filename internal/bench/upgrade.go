@@ -24,6 +24,8 @@ type Target struct {
 	TLS *tls.Config
 	// AelosSecret signs the tokens of Aelos peers.
 	AelosSecret []byte
+	// Subscription is the Web Push subscription of every phone. Without it, each has a token of APNs.
+	Subscription string
 }
 
 // The WebSocket paths of the protocols.

@@ -9,9 +9,11 @@ import (
 	"math"
 	"os"
 	"os/exec"
+	"testing"
 	"time"
 
 	"blindpost/internal/bench"
+	"blindpost/internal/test/harness"
 	"blindpost/shared/base/backoff"
 )
 
@@ -56,6 +58,11 @@ func comparisons(binary, released string) []comparison {
 			{"nats-server", on(natsServer(false), nats)}, {"Centrifugo", on(centrifugoServer, centrifugo)},
 		}, more...)...)
 	}
+	stored := func(name, text string, via provider) comparison {
+		rows := []row{{bench.StoredRate, "durable, " + text + ", messages/s"}, {bench.StoredCPU, "durable, " + text + ", CPU us"}}
+		return of(name, rows, func(c command) measurement { return pushing(c, via, storedPerSender) },
+			contender{"JetStream", durable(natsServer(true), jetStream, storedPerSender)})
+	}
 	auth := func(name, text string, keys bench.AuthKeys) comparison {
 		return ofPart(name, text, keys.CPU, contender{"bare Go", part(bare("auth"), name)})
 	}
@@ -66,12 +73,11 @@ func comparisons(binary, released string) []comparison {
 		live("live-few", "live, 64 pairs, 64 in flight, CPU us", sizes.FewPairs, bench.LiveFew,
 			contender{"bare Go", bareTraffic("forward", bench.LiveFew.CPU, sizes.FewPairs, stream)}),
 		live("live-many", "live, 1,000 pairs, 4 in flight, CPU us", sizes.ManyPairs, bench.LiveMany),
-		of("stored-fast", []row{{bench.StoredRate, "durable, 512 senders, messages/s"}, {bench.StoredCPU, "durable, 512 senders, CPU us"}},
-			func(c command) measurement { return pushing(c, storedPerSender) },
-			contender{"JetStream", durable(natsServer(true), jetStream, storedPerSender)}),
+		stored("stored-fast", "APNs", throughAPNs),
+		stored("stored-web", "Web Push", throughWebPush),
 		comparison{
 			name: "stored-slow", rows: []row{{bench.StoredRate, slowDiskRow}},
-			ours:  pushing(onSlowDisk(relay(binary)), slowPerSender),
+			ours:  pushing(onSlowDisk(relay(binary)), throughAPNs, slowPerSender),
 			peers: []contender{{"JetStream", durable(onSlowDisk(natsServer(true)), jetStream, slowPerSender)}},
 		},
 		auth("auth-plain", "authentication, plain, CPU us", bench.AuthPlain),
@@ -110,8 +116,16 @@ func durable(c command, b *bench.Broker, perSender int) measurement {
 	})
 }
 
+// provider is the kind of push service with which the phones are registered.
+type provider int
+
+const (
+	throughAPNs provider = iota
+	throughWebPush
+)
+
 // pushing is the durable load on a relay that sends its pushes to a mock.
-func pushing(relay command, perSender int) measurement {
+func pushing(relay command, via provider, perSender int) measurement {
 	return func(ctx context.Context, p workspace) (bench.Report, error) {
 		service, err := p.newPushService()
 		if err != nil {
@@ -119,6 +133,12 @@ func pushing(relay command, perSender int) measurement {
 		}
 		defer service.Close()
 		return against(service.receives(relay), func(ctx context.Context, s *server) (bench.Report, error) {
+			if via == throughWebPush {
+				subscribe := func(t testing.TB) { s.target.Subscription = harness.Subscription(t, service.URL+"/push/phone") }
+				if err := harness.Try(ctx, subscribe); err != nil {
+					return nil, err
+				}
+			}
 			return bench.Durable(ctx, sizes, pusher{s, service}, nil, perSender)
 		})(ctx, p)
 	}
