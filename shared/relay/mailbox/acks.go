@@ -15,10 +15,6 @@ import (
 // noNumber is the number of a frame that needs no acknowledgement.
 const noNumber = 0
 
-// firstPage is the size of the first page when a queue is searched from its oldest entry. Most
-// searches need one or two entries, and DynamoDB charges for every payload that a query reads.
-const firstPage = 8
-
 // lastUnacked returns the number that the next frame for an open member names as its predecessor,
 // or 0 if the peer has acknowledged everything.
 func (m recipient) lastUnacked() int64 {
@@ -77,11 +73,14 @@ func (b *Mailbox) Acknowledge(ctx context.Context, c *core.Conn, through int64) 
 	return nil
 }
 
-// marksThrough returns the marks of the entries whose seq is at most through. It reads pages of growing size.
+// marksThrough returns the marks of the entries whose seq is at most through. It reads no later entry, because a peer may
+// acknowledge each message of a long backlog, and DynamoDB charges for every payload that a query reads.
 func (qs *queueStore) marksThrough(ctx context.Context, mailboxID string, through int64) (marks []uint64, _ error) {
 	var after int64
-	for pageSize := firstPage; after < through; pageSize = min(4*pageSize, paceFrames) {
-		entries, err := qs.readPage(ctx, mailboxID, after, pageSize)
+	for after < through {
+		q := pageAfter(mailboxID, after, paceFrames)
+		q.Before = entrySort(through) + "0" // between the keys of through and of its successor
+		entries, err := qs.readEntries(ctx, q)
 		if err != nil {
 			return nil, err
 		}
