@@ -12,8 +12,9 @@ import (
 )
 
 // Counters count the changes of a table's items. Items share counters, which only costs a reader
-// another read. The zero value is ready for use.
-type Counters struct{ of [4096]atomic.Uint64 }
+// another read. There are enough that a thousand writes of other items outdate only one stamp in sixteen. The zero
+// value is ready for use.
+type Counters struct{ of [1 << 14]atomic.Uint64 }
 
 var seed = maphash.MakeSeed()
 
