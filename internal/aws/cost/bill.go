@@ -107,9 +107,7 @@ func newBill(c Counts, p Prices, households int, appStarts float64) (Bill, error
 		w.line("CloudWatch alarms", "alarm", alarmMetrics),
 		w.line("CloudWatch dashboard", "dashboard", dashboards),
 		w.line("SQS, polling of jobs", "sqs_standard", pollsAMonth),
-	}
-	if _, priced := p.Prices["metric"]; priced { // the price lists of earlier releases lack it
-		b.Watching = append(b.Watching, w.line("CloudWatch metrics, at most", "metric", dashboardMetrics))
+		w.line("CloudWatch metrics, at most", "metric", dashboardMetrics),
 	}
 	b.AccessLog = w.accessLog()
 	b.Edge = w.edge()

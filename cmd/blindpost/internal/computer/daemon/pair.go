@@ -33,7 +33,7 @@ type PairRequest struct {
 // Paired is a phone that was let in.
 type Paired struct {
 	Name string
-	// Unconfirmed, Key and Replaced are as in [ipc.Reply]. An older background process reports no keys.
+	// Unconfirmed, Key and Replaced are as in [ipc.Reply]. A background process of v0.18.0 reports no keys.
 	Unconfirmed   bool
 	Key, Replaced skald.PublicKey
 }

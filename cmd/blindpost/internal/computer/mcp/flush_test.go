@@ -58,7 +58,6 @@ func TestTheEndFlushesWhatWasQueued(t *testing.T) {
 	} {
 		state := mockProcess(t, map[ipc.Operation]ipc.Reply{
 			ipc.OpNotify: {Done: true, Queued: isQueued},
-			ipc.OpStatus: {Done: true, Status: &ipc.Status{Build: ipc.Build()}},
 			ipc.OpFlush:  {Done: true, Outbox: left},
 		})
 		stdin, client := io.Pipe()

@@ -23,11 +23,6 @@ func adminForget(ctx context.Context, call adminCall) error {
 }
 
 func (call adminCall) warnOfReturn(f admin.Forgotten) {
-	if f.StillAdmittedBy == nil {
-		call.note("The running relay is older than this command, and does not say whether %s can connect again. "+
-			"It can if the setting admitted names it, or if admission is open.", f.ID)
-		return
-	}
 	isOpen := slices.Contains(f.StillAdmittedBy, settings.Admission.Name)
 	isListed := slices.Contains(f.StillAdmittedBy, settings.Admitted.Name)
 	var cause, change string

@@ -18,14 +18,14 @@ func TestListAndShowTellOfTheComputerItself(t *testing.T) {
 		{ID: "phone", Role: "client", Totals: connected},
 	}}
 	watchedBoat := admin.Group{ID: "aelos/b", Peers: 1, Totals: connected, Who: []admin.Peer{{Role: "viewer", Totals: connected}}}
-	ofOlderRelay := admin.Group{ID: "skald/c", Peers: 1, Totals: connected}
+	unwatchedBoat := admin.Group{ID: "aelos/c"}
 
 	var out strings.Builder
 	call := adminCall{Env: cli.Env{Stdout: &out}}
-	must(t, printGroups(call, []admin.Group{device, watchedBoat, ofOlderRelay}))
+	must(t, printGroups(call, []admin.Group{device, watchedBoat, unwatchedBoat}))
 	must(t, printGroup(call, device))
 	for _, want := range []string{
-		"skald/a 2 away for 3h, shut out until 14:08 UTC", "aelos/b 1 away", "skald/c 1 connected",
+		"skald/a 2 away for 3h, shut out until 14:08 UTC", "aelos/b 1 away", "aelos/c 0 away",
 		"computer agent - away for 3h, shut out until 14:08 UTC", "phone client - connected -",
 	} {
 		if !strings.Contains(strings.Join(strings.Fields(out.String()), " "), want) {

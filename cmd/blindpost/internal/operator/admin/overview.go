@@ -53,10 +53,7 @@ func printOverview(call adminCall, o overview) error {
 		}
 		call.say("")
 	}
-	rows = nil
-	if who := access.OfProtocols(o.Protocols); who != "" {
-		rows = append(rows, []string{"access", who})
-	}
+	rows = [][]string{{"access", access.OfProtocols(o.Protocols)}}
 	if d := o.Database; d != nil {
 		text := bytesText(d.Size)
 		if d.Usable > 0 {

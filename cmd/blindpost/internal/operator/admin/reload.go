@@ -8,7 +8,6 @@ import (
 	"strings"
 
 	"blindpost/shared/relay/admin"
-	"blindpost/shared/relay/admin/socket"
 )
 
 var errReloadOnAWS = errors.New("there is nothing to reload on AWS: the functions get their settings from the stack, so change them and run `cdk deploy`")
@@ -16,9 +15,6 @@ var errReloadOnAWS = errors.New("there is nothing to reload on AWS: the function
 func adminReload(ctx context.Context, call adminCall) error {
 	var r admin.Reloaded
 	err := call.do(ctx, "reload", &r)
-	if errors.Is(err, socket.ErrOperation) {
-		return fmt.Errorf("%w; send it SIGHUP instead, and read its log", err)
-	}
 	if err == nil {
 		err = report(call, r, printReloaded)
 	}

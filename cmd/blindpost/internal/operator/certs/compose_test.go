@@ -11,9 +11,7 @@ import (
 	"blindpost/cmd/blindpost/internal/operator/config"
 )
 
-// compose.yaml passes the shell's MAIL on as a fallback for the ACME contact address. Shells often set MAIL to the path
-// of a mailbox, which the relay must ignore.
-func TestComposeTakesMAILOnlyIfItIsAnAddress(t *testing.T) {
+func TestComposeIgnoresTheShellsMAIL(t *testing.T) {
 	text, err := os.ReadFile("../../../../../compose.yaml")
 	check(t, err)
 	var compose struct {
@@ -21,13 +19,9 @@ func TestComposeTakesMAILOnlyIfItIsAnAddress(t *testing.T) {
 	}
 	check(t, yaml.Unmarshal(text, &compose))
 	for _, tt := range []struct{ relay, email, mail, want string }{
-		{"", "", "/var/mail/me", ""},
-		{"", "", "me@example.org", "me@example.org"},
-		{relayName, "", "/var/mail/me", ""},
-		{relayName, "", "/var/mail/me@example.org", ""},
+		{"", "", "me@example.org", ""},
 		{relayName, "", "", ""},
-		{relayName, "", "me@example.org", "me@example.org"},
-		{relayName, "ops@example.org", "/var/mail/me", "ops@example.org"},
+		{relayName, "", "me@example.org", ""},
 		{relayName, "ops@example.org", "me@example.org", "ops@example.org"},
 	} {
 		shell := map[string]string{"RELAY": tt.relay, "ACME_EMAIL": tt.email, "MAIL": tt.mail}
@@ -38,6 +32,28 @@ func TestComposeTakesMAILOnlyIfItIsAnAddress(t *testing.T) {
 		if err != nil {
 			t.Errorf("parsing the settings of %+v gave %v, want no error", tt, err)
 		} else if got := acmeEmail(v); got != tt.want {
+			t.Errorf("acmeEmail for %+v = %q, want %q", tt, got, tt.want)
+		}
+	}
+}
+
+// The compose.yaml of v0.18.0 passes the shell's MAIL on as the fallback. Shells often set MAIL to the path of a mailbox.
+func TestTheFallbackCountsOnlyIfItIsAnAddress(t *testing.T) {
+	for _, tt := range []struct{ domain, email, fallback, want string }{
+		{"", "", "/var/mail/me", ""},
+		{"", "", "me@example.org", "me@example.org"},
+		{relayName, "", "/var/mail/me", ""},
+		{relayName, "", "/var/mail/me@example.org", ""},
+		{relayName, "", "me@example.org", "me@example.org"},
+		{relayName, "ops@example.org", "/var/mail/me", "ops@example.org"},
+		{relayName, "ops@example.org", "me@example.org", "ops@example.org"},
+	} {
+		t.Setenv("BLINDPOST_ACME_DOMAIN", tt.domain)
+		t.Setenv("BLINDPOST_ACME_EMAIL", tt.email)
+		t.Setenv("BLINDPOST_ACME_EMAIL_FALLBACK", tt.fallback)
+		v, err := config.Parse(nil, io.Discard)
+		check(t, err)
+		if got := acmeEmail(v); got != tt.want {
 			t.Errorf("acmeEmail for %+v = %q, want %q", tt, got, tt.want)
 		}
 	}

@@ -73,7 +73,7 @@ func (t *target) withOtherWayIn(err error, ids []string) error {
 		return err
 	}
 	return fmt.Errorf("%w\nIf the CDK has deployed that stack, these credentials may only be able to assume its roles. %s\n"+
-		"Then pair with the command in the stack's output PairCommand, or UsageStep1 up to v0.17.0", err, t.askToAdmit(ids[0]))
+		"Then pair with the command in the stack's output PairCommand", err, t.askToAdmit(ids[0]))
 }
 
 // askToAdmit leaves the profile out of its command, because that profile has just been refused.

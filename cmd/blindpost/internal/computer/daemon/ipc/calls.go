@@ -247,8 +247,8 @@ type AlarmAction struct {
 	// Ensure is a check-in that leaves an existing alarm as it is.
 	Ensure *inbox.CheckIn `json:",omitempty"`
 	Cancel string         `json:",omitempty"`
-	// Bridged says that the CheckIn is the bridge's. The process goes by its name, but a bridge of v0.17.0 sends
-	// this member, and a call with an unknown one is refused.
+	// Bridged is accepted and ignored, because a bridge of v0.18.0 sends it, and a call with an unknown member is refused.
+	// The process tells the bridge's alarms by their names.
 	Bridged bool `json:",omitempty"`
 }
 

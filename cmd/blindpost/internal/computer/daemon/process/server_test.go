@@ -56,6 +56,7 @@ func TestAProcessRefusesAMemberThatItDoesNotKnow(t *testing.T) {
 		`{"Op":"notify","Notification":{"body":"x"}}`:                true,
 		`{"Notification":{"colour":"red","body":"x"},"Op":"notify"}`: false,
 		`{"Protocol":3,"Op":"notify","Verify":true}`:                 false,
+		`{"Op":"alarms","Alarms":{"CheckIn":{},"Bridged":true}}`:     true, // from a bridge of v0.18.0
 	} {
 		near, far := net.Pipe()
 		go fmt.Fprintln(near, line, `{"Allow":true,"Newer":1}`)
