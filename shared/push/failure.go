@@ -7,9 +7,10 @@ import (
 	"net"
 	"net/http"
 	"net/url"
-	"strconv"
 	"strings"
 	"time"
+
+	"blindpost/internal/util/retryafter"
 )
 
 // Cause classifies a failed push by what is at fault: the provider, the relay's settings, the token
@@ -134,15 +135,11 @@ func Unanswered(ctx context.Context, provider string, err error) error {
 	return f
 }
 
-// RetryAfter parses the Retry-After header, which holds seconds or a date. It uses fallback if the
-// header is missing or invalid. The result is at most a day.
+// RetryAfter returns the wait that a provider's response asks for, or fallback if it names none. The result is at most a day.
 func RetryAfter(h http.Header, now time.Time, fallback time.Duration) time.Duration {
-	text := h.Get("Retry-After")
-	d := fallback
-	if n, err := strconv.ParseUint(text, 10, 31); err == nil {
-		d = time.Duration(n) * time.Second
-	} else if at, err := http.ParseTime(text); err == nil {
-		d = max(0, at.Sub(now))
+	wait, ok := retryafter.Parse(h, now)
+	if !ok {
+		wait = fallback
 	}
-	return min(d, 24*time.Hour)
+	return min(wait, 24*time.Hour)
 }

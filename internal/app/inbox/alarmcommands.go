@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"sync"
 	"time"
+
+	"blindpost/shared/base/backoff"
 )
 
 // An alarm is a dead man's switch at the relay: it rings the phones unless this computer renews it in time with a
@@ -17,6 +19,7 @@ const (
 	// because the Machine learns of the disconnect slightly later than the command does.
 	maxAlarmAttempts  = 8
 	firstAlarmBackoff = 20 * time.Millisecond
+	lastAlarmBackoff  = 1280 * time.Millisecond
 	// rateLimitPause is the time between retries of a command that the relay has rate-limited.
 	rateLimitPause = 500 * time.Millisecond
 )
@@ -100,19 +103,16 @@ func (s *Service) runAlarmCommand(ctx context.Context, o Options, command func(A
 	connect := func(m *Machine, now, deadline time.Time) (*Call, error) {
 		return m.begin(now, deadline, &Call{options: Options{ConnectTimeout: o.ConnectTimeout}}), nil
 	}
-	for attempt := 0; ; attempt++ {
+	for attempt := 1; ; attempt++ {
 		_ = s.transport.Prepare(ctx) // its error concerns message counters, and alarms use none
 		if _, err := s.call(ctx, nil, connect); err != nil {
 			return err
 		}
 		err := s.runSerially(ctx, func() error { return command(t) })
-		if !errors.Is(err, ErrNotConnected) || attempt == maxAlarmAttempts-1 {
+		if !errors.Is(err, ErrNotConnected) || attempt == maxAlarmAttempts {
 			return err
 		}
-		select {
-		case <-time.After(firstAlarmBackoff << attempt):
-		case <-ctx.Done():
-		}
+		_ = backoff.Sleep(ctx, backoff.After(attempt, firstAlarmBackoff, lastAlarmBackoff)) // the next attempt looks at ctx
 	}
 }
 

@@ -52,7 +52,7 @@ func (m *Machine) noteStored(now time.Time, p *phone, msg *Message, r Result) {
 		m.requeue(now, p, msg, r.Err)
 		return
 	}
-	p.retryPause = 0
+	p.refusedTries = 0
 	for _, t := range msg.targets {
 		if t.call.options.Queue {
 			m.out.Save = true

@@ -43,7 +43,7 @@ func (m *Machine) Outlook(now time.Time, chosen []Key) Outlook {
 // whySilent returns the warning that a waiting caller would get of a phone, by the relay's latest report or refusal. It
 // is zero if nothing is known against the phone.
 func (m *Machine) whySilent(p *phone) Warning {
-	if p.retryPause > 0 { // the relay has stored nothing for it since the refusal
+	if p.refusedTries > 0 { // the relay has stored nothing for it since the refusal
 		for t := range m.targetsOf(p) {
 			if t.lastRefusal.Problem != "" {
 				return t.lastRefusal
@@ -68,7 +68,7 @@ func (c *Call) awaitsRelay() bool {
 // from such a push.
 func (m *Machine) awaitsPushReport(now time.Time, p *phone) bool {
 	p.forgetOldPushes(now)
-	return m.link.Reports && len(p.unreported) > 0 && !p.knownOnline() && !p.knownUnreachable() && p.retryPause == 0
+	return m.link.Reports && len(p.unreported) > 0 && !p.knownOnline() && !p.knownUnreachable() && p.refusedTries == 0
 }
 
 // Outlook is [Machine.Outlook].

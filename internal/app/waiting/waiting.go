@@ -7,6 +7,8 @@ package waiting
 import (
 	"math/rand/v2"
 	"time"
+
+	"blindpost/shared/base/backoff"
 )
 
 // attendedFor is how long somebody is assumed to watch a wait.
@@ -35,7 +37,7 @@ const (
 // Longer turns would cost less. But a cron job or a health check displaces the request too, and needs the connection only
 // for a moment, so the question would be away for nobody. No rule on timing tells such a job from a copy that asks.
 func AfterDisplacement(turns int) time.Duration {
-	return WithJitter(min(firstTurn<<min(turns, 10), longestTurn))
+	return WithJitter(backoff.After(turns+1, firstTurn, longestTurn))
 }
 
 // WithJitter varies a pause by up to a half, so that the copies of a state do not come back together.

@@ -9,13 +9,13 @@ import (
 	"io"
 	"net"
 	"net/http"
-	"strconv"
 	"strings"
 	"sync"
 	"time"
 
 	"github.com/coder/websocket"
 
+	"blindpost/internal/util/retryafter"
 	"blindpost/internal/wire/closenotice"
 )
 
@@ -107,8 +107,8 @@ func newRefusal(resp *http.Response, body []byte) *Refusal {
 			e.Code = ""
 		}
 	}
-	if s, err := strconv.Atoi(resp.Header.Get("Retry-After")); err == nil && e.RetryAfter == 0 {
-		e.RetryAfter = time.Duration(s) * time.Second
+	if e.RetryAfter == 0 {
+		e.RetryAfter, _ = retryafter.Parse(resp.Header, time.Now()) // without the header it stays 0
 	}
 	return e
 }

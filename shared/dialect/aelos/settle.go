@@ -126,7 +126,7 @@ func (st *settler) settle(ctx context.Context, group string) error {
 	deadline := st.deps.Now().Add(settleWait)
 	// Take the lease, post, and record the result, until nothing is left to post. While another
 	// handler holds the lease, poll with exponential backoff.
-	for pause := 5 * time.Millisecond; ; {
+	for polls := 0; ; {
 		r, result, err := st.takeLease(ctx, group)
 		if err != nil || result == leaseNeedless {
 			return err
@@ -135,10 +135,10 @@ func (st *settler) settle(ctx context.Context, group string) error {
 			if !st.deps.Now().Before(deadline) {
 				return fmt.Errorf("failed to bring the peers of a boat up to date: %w", table.ErrBusy)
 			}
-			if err := backoff.Sleep(ctx, pause); err != nil {
+			polls++
+			if err := backoff.Sleep(ctx, backoff.After(polls, 5*time.Millisecond, 250*time.Millisecond)); err != nil {
 				return err
 			}
-			pause = min(2*pause, 250*time.Millisecond)
 			continue
 		}
 		announced := st.tell(ctx, r)

@@ -14,8 +14,9 @@ const (
 	// before it in its group fails, so these may be its only runs, and the cause of a
 	// failure may be gone a moment later.
 	lastRuns = 3
-	// lastPause is the pause after the first of these runs; later pauses double.
-	lastPause = 250 * time.Millisecond
+	// lastPause is the pause after the first of these runs; later pauses double, up to longestLastPause.
+	lastPause        = 250 * time.Millisecond
+	longestLastPause = time.Second
 )
 
 // shareOf returns the part of the remaining time that a message gets for its last chance. left is the number of
@@ -33,7 +34,6 @@ func mostOf(d time.Duration) time.Duration { return d / 4 * 3 }
 func (c *Consumer) lastChance(ctx context.Context, m Message, limit time.Duration, handle func(context.Context, Message) error) error {
 	ctx, cancel := shortened(ctx, limit)
 	defer cancel()
-	pause := lastPause
 	for n := 1; ; n++ {
 		m.Last = n == lastRuns
 		runTime := timeLeft(ctx)
@@ -46,8 +46,7 @@ func (c *Consumer) lastChance(ctx context.Context, m Message, limit time.Duratio
 		if err == nil || m.Last || ctx.Err() != nil {
 			return err
 		}
-		wait(ctx, pause)
-		pause *= 2
+		wait(ctx, backoff.After(n, lastPause, longestLastPause))
 	}
 }
 

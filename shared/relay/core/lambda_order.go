@@ -107,7 +107,8 @@ func (l *lambda) closePredecessor(ctx context.Context, c *Conn) error {
 
 // awaitEnd waits until the record of a connection is deleted, for predecessorWait at most.
 func (cs *Conns) awaitEnd(ctx context.Context, id gateway.Conn) (ended, waited bool, _ error) {
-	for pause, since := firstPoll, time.Duration(0); ; pause = min(2*pause, lastPoll) {
+	var since time.Duration
+	for polls := 1; ; polls++ {
 		_, found, err := cs.env.Find(ctx, connKey(id), "its record")
 		if err != nil {
 			return false, false, fmt.Errorf("replaced connection %s: %w", id, err)
@@ -115,6 +116,7 @@ func (cs *Conns) awaitEnd(ctx context.Context, id gateway.Conn) (ended, waited b
 		if !found || since >= predecessorWait {
 			return !found, since > 0, nil
 		}
+		pause := backoff.After(polls, firstPoll, lastPoll)
 		if err := backoff.Sleep(ctx, pause); err != nil {
 			return false, true, err
 		}

@@ -27,8 +27,9 @@ const (
 	// maxUnanswered limits the attempts that got no response, since each may have rung the phone.
 	// The third waits for unansweredRetry, by which time the HTTP client has replaced a dead
 	// connection. That pause then doubles, so the attempts cover a stall of four hours.
-	maxUnanswered   = 10
-	unansweredRetry = time.Minute
+	maxUnanswered       = 10
+	unansweredRetry     = time.Minute
+	lastUnansweredRetry = 128 * time.Minute
 )
 
 // retryAction is what happens to a push that has failed.
@@ -69,7 +70,7 @@ func planRetry(b PushBody, n push.Notification, outcome error) retryPlan {
 	case ok && f.MaybeSent:
 		next.Unanswered++
 		if next.Unanswered > 1 {
-			wait = max(wait, unansweredRetry<<(next.Unanswered-2))
+			wait = max(wait, backoff.After(next.Unanswered-1, unansweredRetry, lastUnansweredRetry))
 		}
 	}
 	if sometimes.True(next.Unanswered >= maxUnanswered, "relay: the last attempt of a push went unanswered") {

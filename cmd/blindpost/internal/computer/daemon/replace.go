@@ -49,11 +49,11 @@ func (c Client) replaceDuring(ctx context.Context, call ipc.Call, offline ipc.Re
 	result := make(chan error, 1)
 	go func() {
 		var err error
-		for pause := time.Second; offline != ipc.RelayReached && err == nil; pause = min(2*pause, longestProbePause) {
+		for probes := 1; offline != ipc.RelayReached && err == nil; probes++ {
 			if offline == ipc.RelayUnreachable {
 				err = c.replaceIfCutOff(probing, call)
 			}
-			if backoff.Sleep(open, pause) != nil {
+			if backoff.Sleep(open, backoff.After(probes, time.Second, longestProbePause)) != nil {
 				break
 			}
 			process, _ := c.Status(open, ipc.ProbeTimeout) // without a process the call ends too

@@ -13,13 +13,13 @@ import (
 	"net"
 	"net/http"
 	"slices"
-	"strconv"
 	"time"
 
 	"github.com/mholt/acmez/v3"
 	"github.com/mholt/acmez/v3/acme"
 
 	"blindpost/internal/util/pemfile"
+	"blindpost/internal/util/retryafter"
 )
 
 const (
@@ -58,11 +58,8 @@ func (s *session) RoundTrip(r *http.Request) (*http.Response, error) {
 	}
 	resp.Body = http.MaxBytesReader(nil, resp.Body, maxResponse)
 	if resp.StatusCode == http.StatusTooManyRequests || resp.StatusCode == http.StatusServiceUnavailable {
-		header := resp.Header.Get("Retry-After")
-		if seconds, err := strconv.ParseUint(header, 10, 32); err == nil {
-			s.retryAfter = time.Duration(seconds) * time.Second
-		} else if at, err := http.ParseTime(header); err == nil {
-			s.retryAfter = at.Sub(s.now())
+		if wait, ok := retryafter.Parse(resp.Header, s.now()); ok {
+			s.retryAfter = wait
 		}
 	}
 	return resp, nil

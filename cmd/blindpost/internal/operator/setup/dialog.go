@@ -231,11 +231,12 @@ func (s *setup) await(ctx context.Context, limit time.Duration, attempt func(con
 	const (
 		attemptLimit = 40 * time.Second
 		quiet        = 3 * time.Second
+		firstPause   = 20 * time.Millisecond
 		longestPause = 3 * time.Second
 	)
 	reported := map[string]bool{}
 	began := time.Now()
-	for pause := 20 * time.Millisecond; ; pause = min(2*pause, longestPause) {
+	for attempts := 1; ; attempts++ {
 		limited, cancel := context.WithTimeout(ctx, attemptLimit)
 		err := attempt(limited)
 		cancel()
@@ -246,7 +247,7 @@ func (s *setup) await(ctx context.Context, limit time.Duration, attempt func(con
 			reported[err.Error()] = true
 			s.screen.Note("Not yet: %v.", err)
 		}
-		if err := backoff.Sleep(ctx, pause); err != nil {
+		if err := backoff.Sleep(ctx, backoff.After(attempts, firstPause, longestPause)); err != nil {
 			return err
 		}
 	}
