@@ -41,6 +41,8 @@ const (
 	commonModules = "app/common.js"
 	// lazyModule is the part of the page that it imports on demand. It shares only the common modules with the rest.
 	lazyModule = "app/introduction.js"
+	// startScript loads the boot module. It is served as it is, outside the release's folder.
+	startScript = "start-1.js"
 )
 
 // policyHost matches the hosts that a Content-Security-Policy can name. IPv6 addresses are not among them.
@@ -123,7 +125,7 @@ func contentType(name string) string {
 // cacheControl returns the Cache-Control header for a file of the app.
 func cacheControl(name string) string {
 	switch {
-	case strings.HasPrefix(name, releasePrefix), name == "start-1.js":
+	case strings.HasPrefix(name, releasePrefix), name == startScript:
 		return "max-age=31536000, immutable"
 	case name == "manifest.json", isIcon(name):
 		return "max-age=86400" // these contain no code, and installed apps and notifications need stable URLs
@@ -158,19 +160,7 @@ func buildApp(o AppOptions) (all map[string][]byte, policy string, err error) {
 		return nil, "", err
 	}
 	policy = fmt.Sprintf(appPolicy, source)
-	all = map[string][]byte{}
-	err = fs.WalkDir(webapp.Files, "page", func(file string, d fs.DirEntry, err error) error {
-		if err != nil || d.IsDir() {
-			return err
-		}
-		switch name := strings.TrimPrefix(file, "page/"); name {
-		case "app/index.html", "app/manifest.json", "app/start-1.js":
-			all[path.Base(name)], err = webapp.Files.ReadFile(file)
-		default:
-			all[name], err = webapp.Files.ReadFile(file)
-		}
-		return err
-	})
+	all, err = readSources()
 	if err != nil {
 		return nil, "", err
 	}
@@ -184,13 +174,30 @@ func buildApp(o AppOptions) (all map[string][]byte, policy string, err error) {
 	return all, policy, err
 }
 
+// readSources returns the embedded files of the app. Those that are served beside index.html are moved there.
+func readSources() (map[string][]byte, error) {
+	all := map[string][]byte{}
+	err := fs.WalkDir(webapp.Files, "page", func(file string, d fs.DirEntry, err error) error {
+		if err != nil || d.IsDir() {
+			return err
+		}
+		switch name := strings.TrimPrefix(file, "page/"); name {
+		case "app/index.html", "app/manifest.json", "app/" + startScript:
+			all[path.Base(name)], err = webapp.Files.ReadFile(file)
+		default:
+			all[name], err = webapp.Files.ReadFile(file)
+		}
+		return err
+	})
+	return all, err
+}
+
 func dataURL(mediaType string, content []byte) string {
 	return "data:" + mediaType + ";base64," + base64.StdEncoding.EncodeToString(content)
 }
 
-// addRelease puts the linked modules and the styles into a folder whose name is a hash of those files and
-// index.html. It returns that name with a trailing slash. The original files stay, because the tests in a browser import
-// single modules. It also links the service worker, which imports from the new folder.
+// addRelease replaces the modules and the styles by their linked forms, in a folder whose name is a hash of those files and
+// index.html. It returns that name with a trailing slash. It also links the service worker, which imports from the new folder.
 func addRelease(all map[string][]byte) (string, error) {
 	common, err := linkLibrary(all, commonModules, bootModule, workerModule)
 	if err != nil {
@@ -217,12 +224,18 @@ func addRelease(all map[string][]byte) (string, error) {
 		sums = fmt.Appendf(sums, "%x %s\n", sha256.Sum256(files[name]), name)
 	}
 	release := fmt.Sprintf("%s%.12x/", releasePrefix, sha256.Sum256(sums))
+	worker, err := link(all, workerModule, common, "./"+release+commonModules)
+	if err != nil {
+		return "", err
+	}
+	maps.DeleteFunc(all, func(name string, _ []byte) bool {
+		return name != startScript && (path.Ext(name) == ".js" || path.Ext(name) == ".css")
+	})
 	for name, content := range files {
 		all[release+name] = content
 	}
-	worker, err := link(all, workerModule, common, "./"+release+commonModules)
 	all[workerModule] = worker
-	return release, err
+	return release, nil
 }
 
 // relaySource returns the Content-Security-Policy source that allows the relay and nothing else.

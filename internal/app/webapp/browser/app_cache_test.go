@@ -34,7 +34,7 @@ func TestAppCacheHeaders(t *testing.T) {
 	_, release := appFiles(t)
 	app := App(AppOptions{})
 	for name, want := range map[string]string{
-		"": "no-cache", "index.html": "no-cache", "sw.js": "no-cache", "seal.js": "no-cache", "app/boot.js": "no-cache",
+		"": "no-cache", "index.html": "no-cache", "sw.js": "no-cache",
 		"manifest.json": day, "icon.svg": day,
 		"start-1.js": forever, release + "app/boot.js": forever, release + "app/style.css": forever,
 	} {
@@ -91,15 +91,22 @@ func TestAppLoadsCodeFromOneRelease(t *testing.T) {
 			t.Errorf("%s loads other code than %s", name, want)
 		}
 	}
-	if !bytes.Contains(all["app/platform/store.js"], []byte(strings.TrimSuffix(releaseFolder.String(), "/"))) {
+	if !bytes.Contains(all[release+commonModules], []byte(strings.TrimSuffix(releaseFolder.String(), "/"))) {
 		t.Error("store.js does not know the release's folder, so phones would lose their keys")
+	}
+	for name := range all {
+		isCode := strings.HasSuffix(name, ".js") || strings.HasSuffix(name, ".css")
+		if isCode && !strings.HasPrefix(name, release) && name != "sw.js" && name != "start-1.js" {
+			t.Errorf("%s is served outside the release, although nothing loads it", name)
+		}
 	}
 }
 
 func TestReleaseChangesWithEachOfItsFiles(t *testing.T) {
-	all, release := appFiles(t)
-	originals := maps.Clone(all)
-	maps.DeleteFunc(originals, func(name string, _ []byte) bool { return strings.HasPrefix(name, release) })
+	originals, err := readSources()
+	if err != nil {
+		t.Fatal(err)
+	}
 	originals["sw.js"] = []byte(`import "./seal.js";` + "\n")
 	releaseOf := func(files map[string][]byte) string {
 		name, err := addRelease(maps.Clone(files))

@@ -26,9 +26,9 @@ func TestAppRoutes(t *testing.T) {
 		want               int
 	}{
 		{"GET", "/app/", "", 200},
-		{"HEAD", "/app/seal.js", "", 200},
+		{"HEAD", "/app/sw.js", "", 200},
 		{"GET", "/app/", etag, 304},
-		{"GET", "/app/seal.js", etag, 200},
+		{"GET", "/app/sw.js", etag, 200},
 		{"GET", "/app", "", 302},
 		{"GET", "/", "", 404},
 		{"GET", "/app/screen.js", "", 404},

@@ -41,7 +41,7 @@ func TestRequestsThatStartNoAgent(t *testing.T) {
 		want                int
 	}{
 		{"GET", home + "/try/", "", 200},
-		{"GET", "https://[::1]:8443/try/phone.js", "", 200},
+		{"GET", "https://[::1]:8443/try/sw.js", "", 200},
 		{"GET", home + "/", "", 302},
 		{"GET", home + "/try", "", 302},
 		{"GET", home + "/try/../browser.go", "", 404},

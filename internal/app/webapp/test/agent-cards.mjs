@@ -3,6 +3,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { EDIT, hook } from "./agent-hook.mjs";
+import { proxyWithSources } from "./app-proxy.mjs";
 import { computer, startPhone, startRelay, tls } from "./app-rig.mjs";
 import { pushService } from "./push-service.mjs";
 import { until } from "./rig.mjs";
@@ -131,7 +132,9 @@ await test("cards of coding agents", async (t) => {
   });
 
   await t.test("a card with an unknown member offers no yes", async () => {
-    const buttons = await tab.page.evaluate(async () => {
+    const { host } = await proxyWithSources(t, relay);
+    const unpaired = await phone.open(`https://${host}/relay/app/`);
+    const buttons = await unpaired.page.evaluate(async () => {
       const { Card } = await import("./app/screens/request-card.js"), stub = { state: { name: "laptop" } };
       const approval = { type: "approval", title: "Go?" }, code = { type: "code", text: "ls" };
       return [
@@ -143,6 +146,7 @@ await test("cards of coding agents", async (t) => {
       });
     });
     assert.deepEqual(buttons, [1, 0, 0, 0, 0, 0, 0, 0]);
+    await unpaired.close();
   });
   await tab.close();
 });

@@ -1,10 +1,12 @@
 // HTTPS servers between the phone and the relay, for the tests of the web app.
 
 import { once } from "node:events";
+import { readFile } from "node:fs/promises";
 import { createServer, request } from "node:https";
 import { text } from "node:stream/consumers";
 import { connect } from "node:tls";
 import { tls } from "./app-rig.mjs";
+import { root } from "./rig.mjs";
 
 /** @import { RequestListener } from "node:http" */
 /** @import { TestContext } from "node:test" */
@@ -26,8 +28,9 @@ export async function listen(t, handler) {
  * @param {{host: string}} relay Its host may change.
  * @param {(path: string, body: string) => string} [edit] Changes the body of a response.
  * @param {(path: string) => Promise<boolean>} [admit] A request that it refuses gets the status 503.
+ * @param {(path: string) => Promise<string | undefined>} [missing] Supplies a script or style sheet that the relay lacks.
  */
-export async function proxy(t, relay, edit = (_, body) => body, admit = async () => true) {
+export async function proxy(t, relay, edit = (_, body) => body, admit = async () => true, missing = async () => undefined) {
   const target = () => ({ host: "127.0.0.1", port: relay.host.split(":")[1], ca: tls.cert }), requested = [];
   const strip = (url) => (url.startsWith("/relay/") ? url.slice("/relay".length) : "/outside");
   const { server, host } = await listen(t, async ({ url, method }, response) => {
@@ -35,9 +38,11 @@ export async function proxy(t, relay, edit = (_, body) => body, admit = async ()
     requested.push(path);
     if (!await admit(path)) return response.writeHead(503).end();
     try {
-      const [answer] = await once(request({ ...target(), method, path }).end(), "response"), body = edit(path, await text(answer));
+      const [answer] = await once(request({ ...target(), method, path }).end(), "response"), original = await text(answer);
+      const supplied = answer.statusCode === 404 && await missing(path);
+      if (supplied) return response.writeHead(200, { "Content-Type": path.endsWith(".css") ? "text/css" : "text/javascript", "Cache-Control": "no-cache" }).end(edit(path, supplied));
       delete answer.headers["content-length"];
-      response.writeHead(answer.statusCode, answer.headers).end(body);
+      response.writeHead(answer.statusCode, answer.headers).end(edit(path, original));
     } catch {
       response.destroy();
     }
@@ -49,4 +54,10 @@ export async function proxy(t, relay, edit = (_, body) => body, admit = async ()
     t.after(end);
   });
   return { host, requested };
+}
+
+/** Is like {@link proxy}, and also serves the app's single modules and styles, which a relay has only in their linked form. */
+export function proxyWithSources(t, relay, edit) {
+  const source = (path) => readFile(path.replace("/app/", `${root}internal/app/webapp/page/`), "utf8").catch(() => undefined);
+  return proxy(t, relay, edit, undefined, async (path) => (path.startsWith("/app/") ? source(path) : undefined));
 }

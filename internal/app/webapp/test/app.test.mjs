@@ -9,10 +9,10 @@ import { mkdtempSync, readFileSync } from "node:fs";
 import { readFile } from "node:fs/promises";
 import { extname } from "node:path";
 import { test } from "node:test";
-import { listen, proxy } from "./app-proxy.mjs";
+import { listen, proxy, proxyWithSources } from "./app-proxy.mjs";
 import { computer, pairScripted, relayAt, startPhone, startRelay, tls, work } from "./app-rig.mjs";
 import { pushService } from "./push-service.mjs";
-import { binary, root, until } from "./rig.mjs";
+import { binary, inApp, root, storedRecords, until } from "./rig.mjs";
 
 const QUESTION = "Deploy 4f2a to production?";
 
@@ -197,7 +197,7 @@ async function whatYouSee(t, { phone }) {
   assert.doesNotMatch(await tab.page.evaluate(() => JSON.stringify({ ...localStorage })), /hunter2/, "a sensitive value has no draft");
   await tab.press(".input .send");
   assert.deepEqual((await agent.next("elicitation_response")).content, { passphrase: " hunter2 " });
-  assert.doesNotMatch(await tab.page.evaluate(async () => JSON.stringify(await (await (await import("./app/platform/store.js")).Store.open()).all())), /hunter2/);
+  assert.doesNotMatch(JSON.stringify(await storedRecords(tab.page)), /hunter2/);
   await tab.lacks(".input");
   await tab.press("#next");
   await tab.press(".confirmation .yes");
@@ -250,7 +250,7 @@ async function pairings(t, { phone }) {
   await tab.inspect("ended");
 
   // A window that missed the takeover, as a frozen one does, cannot write any more.
-  await tab.page.evaluate(async () => (await (await import("./app/platform/store.js")).Store.open()).claim());
+  await inApp(tab.page, async ({ Store }) => (await Store.open()).claim());
   await tab.press(".ended button");
   await tab.press("#unpair-yes");
   await tab.shows("#warning", "open in another window");
@@ -326,7 +326,7 @@ async function upgrade(t, { phone, service }) {
   const oldWorker = readFileSync(`${root}internal/app/webapp/page/sw.js`, "utf8");
   const unlinked = (path, body) => (path === "/app/sw.js" ? oldWorker : body.replace(/<link rel="modulepreload".*/, ""));
   let edit = (path, body) => unlinked(path, body).replaceAll(RELEASE, "").replace('updateViaCache: "imports"', 'updateViaCache: "none"');
-  const { host, requested } = await proxy(t, await startRelay(t, "--web-push-hosts", service.host), (path, body) => edit(path, body));
+  const { host, requested } = await proxyWithSources(t, await startRelay(t, "--web-push-hosts", service.host), (path, body) => edit(path, body));
   const app = `https://${host}/relay/app/`, laptop = computer(t, `wss://${host}/relay/v1/ws`, "laptop");
   const identity = (tab) => tab.page.evaluate(async () => {
     const { scope, active, pushManager } = await navigator.serviceWorker.ready;

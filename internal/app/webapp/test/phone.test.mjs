@@ -6,7 +6,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { test } from "node:test";
 import { faultyGateway, fullMailbox, pasteCode, plainRelay, stoppedRenderer } from "./acks.mjs";
-import { binary, inspect, launch, open, start, until } from "./rig.mjs";
+import { binary, inspect, launch, open, start, storedRecords, until } from "./rig.mjs";
 import { checkVectors } from "./vectors.mjs";
 
 const FIVE = [1, 2, 3, 4, 5];
@@ -64,7 +64,7 @@ async function demoAgent(t, browser, name) {
   await tab.shows("#activity .text", "You said no");
   assert.doesNotMatch(s.relay.output(), /backups|slept|[0-9a-f]{64}/);
   await unpair(tab);
-  assert.deepEqual(await tab.page.evaluate(async () => (await (await import("./app/platform/store.js")).Store.open()).all()), []);
+  assert.deepEqual(await storedRecords(tab.page), []);
   await tab.close();
 }
 

@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { mkdtempSync } from "node:fs";
 import { computer, paired, startRelay, work } from "./app-rig.mjs";
 import { network } from "./network.mjs";
-import { until } from "./rig.mjs";
+import { storedRecords, until } from "./rig.mjs";
 import { notify } from "./worker-rig.mjs";
 
 const DOOR = `<body style="margin: 0"><svg viewBox="0 0 40 30" style="display: block; background: linear-gradient(#9bc, #edc)">
@@ -35,11 +35,7 @@ const loaded = (tab, count) => until(() => tab.texts(".picture.loaded"), (all) =
 const readOn = (tab) => until(() => tab.page.$eval(".more", (button) => !button.checkVisibility() || button.click()), Boolean);
 const widthOf = (tab, selector) => tab.page.$eval(selector, (element) => element.getBoundingClientRect().width);
 
-/** Runs in the page. */
-async function storedRecords() {
-  const { Store } = await import("./app/platform/store.js");
-  return JSON.stringify(await (await Store.open()).all());
-}
+const storedText = async (tab) => JSON.stringify(await storedRecords(tab.page));
 
 /** Runs in the page, whose storage then has no room for another picture. */
 function fillStorage() {
@@ -67,7 +63,7 @@ export async function notificationPictures(t, { phone, service }) {
   await tab.page.reload();
   await tab.openHistory();
   await loaded(tab, 3);
-  assert.ok(!(await tab.page.evaluate(storedRecords)).includes("image/"), "the record, which each message rewrites, has no picture");
+  assert.ok(!(await storedText(tab)).includes("image/"), "the record, which each message rewrites, has no picture");
   await tab.page.setViewport({ width: 375, height: 1100 });
   await tab.inspect("picture-history");
   await tab.page.setViewport({ width: 375, height: 553 });
@@ -81,7 +77,7 @@ export async function notificationPictures(t, { phone, service }) {
 
   await tab.page.evaluate(fillStorage);
   await notify(laptop, "--picture", door, "On a full phone");
-  await until(() => tab.page.evaluate(storedRecords), (records) => records.includes("On a full phone"));
+  await until(() => storedText(tab), (records) => records.includes("On a full phone"));
   await tab.page.reload();
   await tab.openHistory();
   await tab.shows(".notification", "On a full phoneThe picture is no longer kept.");
@@ -134,7 +130,7 @@ export async function requestPictures(t, scene) {
   await tab.inspect("picture-request");
   await tab.press(".yes");
   assert.equal(await ask.status(), 0);
-  assert.ok(!(await tab.page.evaluate(storedRecords)).includes("image/"));
+  assert.ok(!(await storedText(tab)).includes("image/"));
   await tab.page.reload();
   await tab.openHistory();
   await tab.press(".shown summary");

@@ -11,7 +11,7 @@ import { computer, HOST_NAME, startRelay, startRelayOf, tls, work } from "./app-
 import { network } from "./network.mjs";
 import { doorPhoto } from "./picture-scenarios.mjs";
 import { root, until } from "./rig.mjs";
-import { holdConnections, readRecords, recordsAtRest } from "./start-stories.mjs";
+import { holdConnections, readOldRecords, readRecords, recordsAtRest } from "./start-stories.mjs";
 import { notify } from "./worker-rig.mjs";
 
 /** In milliseconds: the shortest delay of an alarm, and how late it may fire. */
@@ -64,7 +64,7 @@ export async function fillOldRecord(release, t, { phone, service }) {
     while (!old.output().includes("an alarm has fired") && Date.now() < latest) await pause(200);
     const across = laptop.run("ask", "--verify", "Across the upgrade?");
     tab = await phone.open(app);
-    await until(() => tab.page.evaluate(readRecords), ([{ log, announced, passkey }]) => log.length === 4 && announced.length === 1 && passkey);
+    await until(() => readOldRecords(tab.page), ([{ log, announced, passkey }]) => log.length === 4 && announced.length === 1 && passkey);
     await tab.close();
     const [before] = await recordsAtRest(phone, app);
     assert.deepEqual([before.passkey, before.log[3].title, before.log[3].unread], [credential.credentialId, "Silent: nas", true]);
@@ -78,7 +78,7 @@ export async function fillOldRecord(release, t, { phone, service }) {
     const newView = () => tab.page.evaluate(viewOf, newRelease).catch(() => "");
     // A script that is sent during the reload may get no answer.
     await until(() => Promise.race([newView(), pause(5000, "")]), (view) => view === "home");
-    const [after] = await tab.page.evaluate(readRecords);
+    const [after] = await readRecords(tab.page);
     assert.deepEqual(after, before);
     await tab.shows(alarmRow, "Silent: nas");
     await tab.lacks("#idle");

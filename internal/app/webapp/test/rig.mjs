@@ -84,6 +84,19 @@ export async function open(browser, url) {
   };
 }
 
+// inApp runs a function in a page of the app. The function gets what the modules export that the page shares with its
+// service worker, such as Store, and then the other arguments.
+export async function inApp(page, run, ...args) {
+  const exported = await page.evaluateHandle(async () => {
+    const modules = await import(document.querySelector("link[rel=modulepreload]").href);
+    return Object.assign({}, ...Object.values(modules));
+  });
+  return page.evaluate(run, exported, ...args);
+}
+
+// storedRecords returns the app's records as they are stored, without the parts that are kept beside them.
+export const storedRecords = (page) => inApp(page, async ({ Store }) => JSON.parse(JSON.stringify(await (await Store.open()).all())));
+
 // inspect has axe judge a page in both themes, and leaves pictures in bin/screenshots.
 export async function inspect(page, name) {
   mkdirSync(`${root}bin/screenshots`, { recursive: true });

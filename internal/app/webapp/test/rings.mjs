@@ -12,7 +12,7 @@ import { pushService } from "./push-service.mjs";
 import {
   resumeAfterWithdrawal, resumeAtRequest, resumeOnAndroid, resumeWithSecret, resumeWithoutRelay, returnOnIPhone, ringWithoutLog, typingOnIPhone, urgentAtRequest,
 } from "./resume-scenarios.mjs";
-import { root, until } from "./rig.mjs";
+import { root, storedRecords, until } from "./rig.mjs";
 import { endedRequests, lateAnswers, latePushes, seenBeforeItsPush } from "./sound-scenarios.mjs";
 import { pairedWith, setFocus, shownTitles } from "./worker-rig.mjs";
 
@@ -276,7 +276,7 @@ async function longTexts(t, stage) {
   await tab.page.reload();
   await tab.press(".all");
   assert.ok((await tab.texts("#activity .text")).includes(lines(55000)), "the notification is whole");
-  assert.ok(await tab.page.evaluate(async () => JSON.stringify(await (await (await import("./app/platform/store.js")).Store.open()).all()).length) < 10000);
+  assert.ok(JSON.stringify(await storedRecords(tab.page)).length < 10000);
   await tab.close();
 }
 
@@ -329,7 +329,7 @@ async function firstApp(t, { phone, service }) {
   await tab.openHistory();
   assert.deepEqual([await tab.texts("#activity .text"), await tab.texts(".badge")], [["Kept", "With the old app?"], ["Approved"]]);
   // The old app got Skald's form of the request. The computer replaces it with a card once it knows the new app.
-  await until(() => tab.page.evaluate(async () => (await (await (await import("./app/platform/store.js")).Store.open()).all())[0].announced?.length), Boolean);
+  await until(() => storedRecords(tab.page), ([{ announced }]) => announced?.length);
   await tab.openRequest("Across the upgrade?");
   await approve(tab, across);
   await until(() => tab.page.evaluate(async () => {

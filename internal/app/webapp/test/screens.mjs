@@ -10,7 +10,7 @@ import { network } from "./network.mjs";
 import { answerToEndedJob, lateAnswer, unsentAnswer } from "./outage-scenarios.mjs";
 import { pushService } from "./push-service.mjs";
 import { doubleTap, steadyTaps, wholeTitleFirst } from "./reading-scenarios.mjs";
-import { until } from "./rig.mjs";
+import { storedRecords, until } from "./rig.mjs";
 import { noYesWithoutTitle, titlesBesideYes } from "./screens-property.mjs";
 import { calmTrial, removalInTrial, trialAfterRemoval, trialCommand } from "./trial-scenario.mjs";
 import { pastedAnswer, reasonAboveKeyboard, spacesAndLength, typedAnswer, typedReason, writtenForm } from "./typed-text-scenarios.mjs";
@@ -154,7 +154,7 @@ async function startAndBack(t, stage) {
   assert.equal(await view(tab), "home");
 
   // iOS leads a running app to the address of a notification.
-  const [{ namespace, announced }] = await tab.page.evaluate(async () => (await (await import("./app/platform/store.js")).Store.open()).all());
+  const [{ namespace, announced }] = await storedRecords(tab.page);
   const follow = (kind, name) => tab.page.evaluate((tag) => void (location.hash = `tapped=${encodeURIComponent(tag)}`), `${kind}:${namespace}:${name}`);
   await follow("request", announced.find(({ title }) => title === "The only one?").id);
   await tab.shows(".request h2", "The only one?");
@@ -290,7 +290,7 @@ async function dialogsClose(t, stage) {
   const { laptop, tab } = await paired(t, stage);
   const ask = laptop.run("ask", "Deploy?");
   await tab.shows("#count", "1 waiting");
-  const [{ namespace, announced }] = await tab.page.evaluate(async () => (await (await import("./app/platform/store.js")).Store.open()).all());
+  const [{ namespace, announced }] = await storedRecords(tab.page);
   for (const [open, button] of [[tab.openComputer, "#computer-unpair"], [tab.openComputer, "#computer-rename"], [tab.openHistory, "#clear"]]) {
     await notify(laptop, "Something to clear");
     await open();

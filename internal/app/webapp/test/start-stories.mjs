@@ -6,7 +6,7 @@ import { setTimeout as pause } from "node:timers/promises";
 import { proxy } from "./app-proxy.mjs";
 import { computer, startRelay, startRelayOf, work } from "./app-rig.mjs";
 import { network } from "./network.mjs";
-import { binary, root, until } from "./rig.mjs";
+import { binary, inApp, root, until } from "./rig.mjs";
 import { notify, pairedWith } from "./worker-rig.mjs";
 
 /** Runs in the page. */
@@ -72,18 +72,23 @@ export async function fiveAtOnce(t, { phone }) {
   await tab.close();
 }
 
-/** Runs in the page. The modules of every release are also served outside its folder. */
-export const readRecords = async () => {
-  // Releases up to v0.5.0 have the module at the second address.
-  const { Store } = await import("./app/platform/store.js").catch(() => import("./app/store.js"));
+/** Runs in the page. */
+async function loadRecords({ Store }) {
   const store = await Store.open();
   return JSON.parse(JSON.stringify(await Promise.all((await store.all()).map(({ agent }) => store.vault(agent).load()))));
-};
+}
 
-/** The app may write until it has closed, so a page that is not the app reads what it has left. */
+export const readRecords = (page) => inApp(page, loadRecords);
+
+/** For a relay up to v0.18.0, which serves its single modules too. Up to v0.5.0 this one is at the second address. */
+export async function readOldRecords(page) {
+  return page.evaluate(loadRecords, await page.evaluateHandle(() => import("./app/platform/store.js").catch(() => import("./app/store.js"))));
+}
+
+/** An old app may write until it has closed, so a page that is not the app reads what it has left. */
 export async function recordsAtRest(phone, app) {
   const reader = await phone.open(`${app}icon.svg`);
-  const records = await reader.page.evaluate(readRecords);
+  const records = await readOldRecords(reader.page);
   await reader.close();
   return records;
 }
@@ -125,7 +130,7 @@ export const upgradeFrom = (release) => async (t, { phone, service }) => {
   upstream.host = (await startRelay(t, ...flags)).host;
   tab = await phone.open(net.app, holdConnections);
   await tab.shows("#to-history", "");
-  const [after] = await tab.page.evaluate(readRecords);
+  const [after] = await readRecords(tab.page);
   for (const member of ["seed", "agent", "exchange", "name", "namespace", "relay", "stream"]) assert.equal(after[member], before[member], member);
   // The computer may have added the outcome of an answer.
   assert.deepEqual(after.log, [0, 1, 2].map((i) => ({ ...after.log[i], ...before.log[i] })));
@@ -135,7 +140,7 @@ export const upgradeFrom = (release) => async (t, { phone, service }) => {
   // The request stays on its screen when the computer lists it in the form that this app understands.
   await tab.openRequest("Across the upgrade?");
   await tab.page.evaluate(() => globalThis.connect());
-  await until(() => tab.page.evaluate(readRecords), ([{ announced }]) => announced?.length === 1);
+  await until(() => readRecords(tab.page), ([{ announced }]) => announced?.length === 1);
   await tab.press(".yes");
   assert.equal(await across.status(), 0);
   await tab.close();
@@ -165,7 +170,7 @@ export async function roundTrips(t, { phone, service }) {
     await tab?.close();
     ({ laptop: computers[name], tab } = await pairedWith(t, phone, net, name));
   }
-  const records = await tab.page.evaluate(readRecords);
+  const records = await readRecords(tab.page);
   await tab.close();
   // The store's order is the one in which the computers would otherwise connect.
   const { name } = records.at(-1);

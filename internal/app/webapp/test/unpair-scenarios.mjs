@@ -5,7 +5,7 @@ import { mkdtempSync } from "node:fs";
 import { setTimeout as pause } from "node:timers/promises";
 import { computer, pairScripted, relayAt, startPhone, startRelay, startRelayOf, work } from "./app-rig.mjs";
 import { network } from "./network.mjs";
-import { binary, start, until } from "./rig.mjs";
+import { binary, start, storedRecords, until } from "./rig.mjs";
 import { notify, pairedWith, phonesOf, statusOf } from "./worker-rig.mjs";
 
 const DIGITS = /\d{5}(?: \d{5}){5}/;
@@ -578,7 +578,7 @@ async function lateYes(t, { phone, service }) {
   const tab = await phone.open(second.link);
   await tab.shows("#unfinished", "new digits");
   await relay.start();
-  await until(() => tab.page.evaluate(async () => (await (await (await import("./app/platform/store.js")).Store.open()).all())[0].admitted), Boolean);
+  await until(() => storedRecords(tab.page), ([{ admitted }]) => admitted);
   await tab.press("#pair");
   await tab.shows("#warning", "already paired");
   await answers(tab, laptop);

@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { deflateSync } from "node:zlib";
-import { root } from "./rig.mjs";
+import { inApp, root } from "./rig.mjs";
 
 const file = readFileSync(`${root}shared/client/skald/testdata/skald-crypto.txt`, "utf8");
 const known = Object.fromEntries([...file.matchAll(/(\w+)( \(b64\))? *= (\S+)$/gm)]
@@ -11,9 +11,7 @@ const known = Object.fromEntries([...file.matchAll(/(\w+)( \(b64\))? *= (\S+)$/g
 
 export async function checkVectors(page) {
   const bomb = `0101${deflateSync(Buffer.alloc(5 << 20, " ")).toString("hex")}`;
-  const { answers, refusals } = await page.evaluate(async (known, bomb) => {
-    const { decode, hex, text, unhex } = await import("/try/bytes.js");
-    const { derive, readPayload, session } = await import("/try/seal.js");
+  const { answers, refusals } = await inApp(page, async ({ decode, derive, hex, readPayload, session, text, unhex }, known, bomb) => {
     const v = Object.fromEntries(Object.entries(known).map(([name, value]) => [name, unhex(value)]));
     const phone = await session(v.SEED_CLIENT, v.agent_ed25519_pub, v.agent_x25519_pub);
     const sealed = await phone.seal(1n, JSON.parse(text(v.PT_FRAMED_C2A.subarray(2))));

@@ -33,10 +33,11 @@ func TestExportReplacesAnEarlierOne(t *testing.T) {
 func TestFailedExportLeavesTheEarlierPage(t *testing.T) {
 	dir := t.TempDir()
 	const earlier = `<meta name="relay" content="wss://old.example">`
-	for name, content := range map[string]string{"index.html": earlier, "app": "in the way of a folder"} {
-		if err := os.WriteFile(filepath.Join(dir, name), []byte(content), 0o600); err != nil {
-			t.Fatal(err)
-		}
+	if err := os.WriteFile(filepath.Join(dir, "index.html"), []byte(earlier), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if err := os.Mkdir(filepath.Join(dir, "start-1.js"), 0o700); err != nil { // it is in the way of a file
+		t.Fatal(err)
 	}
 	status, output := run(t, "export", dir, "--relay", "wss://new.example")
 	if page, _ := os.ReadFile(filepath.Join(dir, "index.html")); status != 1 || string(page) != earlier {

@@ -33,6 +33,7 @@ func TestAProcessRefusesACallOfAnotherVersion(t *testing.T) {
 	for line, want := range map[string]string{
 		`{"Protocol":3,"Op":"notify","Notification":{"body":"x"}}`:                "no phone is paired", // so it was dispatched
 		`{"Protocol":3,"Op":"notify","Notification":{"colour":"red","body":"x"}}`: "`blindpost daemon stop`",
+		`{"Protocol":3,"Op":"alarms","Alarms":{"CheckIn":{},"Bridged":true}}`:     "no phone is paired", // from a bridge of v0.18.0
 		`{"Protocol":4,"Op":"notify","Notification":{"body":"x"}}`:                "`blindpost daemon stop`",
 		`{"Protocol":2,"Op":"notify","Confirm":true}`:                             "this command is of an older version",
 	} {
@@ -56,7 +57,6 @@ func TestAProcessRefusesAMemberThatItDoesNotKnow(t *testing.T) {
 		`{"Op":"notify","Notification":{"body":"x"}}`:                true,
 		`{"Notification":{"colour":"red","body":"x"},"Op":"notify"}`: false,
 		`{"Protocol":3,"Op":"notify","Verify":true}`:                 false,
-		`{"Op":"alarms","Alarms":{"CheckIn":{},"Bridged":true}}`:     true, // from a bridge of v0.18.0
 	} {
 		near, far := net.Pipe()
 		go fmt.Fprintln(near, line, `{"Allow":true,"Newer":1}`)
