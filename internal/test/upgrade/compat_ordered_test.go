@@ -19,6 +19,7 @@ var ordered = orderedBreaks{
 	{what: "aws verify with quota rules that the functions ignore", step: "`members=0`"},
 	{what: "the output of a failed admin --json", step: "`admin --json`"},
 	{what: "a label in the form of a whole id", step: "form of a whole id"},
+	{what: "MAIL in compose.yaml", step: "`ACME_EMAIL`"},
 }
 
 type orderedBreaks []struct {
