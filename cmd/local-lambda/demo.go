@@ -74,13 +74,13 @@ func demo(ctx context.Context, s *server) error {
 func newScenario(s *server) (d *scenario, err error) {
 	d = &scenario{server: s, received: make(chan skald.Payload, 1)}
 	d.computer, err = skald.NewAgent(skald.AgentConfig{
-		URL: s.relayURL(), Policy: skald.TrustRelay, Config: skald.Config{Store: &skald.MemoryStore{}},
+		URL: s.relayURL(), Policy: skald.TrustRelay, Store: &skald.MemoryStore{},
 	})
 	if err != nil {
 		return nil, err
 	}
 	d.phone, err = skald.NewClient(skald.ClientConfig{
-		DeviceToken: demoDevice, Config: skald.Config{Store: &skald.MemoryStore{}, OnEvent: d.onPhoneEvent},
+		DeviceToken: demoDevice, Store: &skald.MemoryStore{}, OnEvent: d.onPhoneEvent,
 	})
 	return d, err
 }

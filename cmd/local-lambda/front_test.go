@@ -94,10 +94,10 @@ func TestPipeThroughTheFront(t *testing.T) {
 		})
 	}
 	agent, err := skald.NewAgent(skald.AgentConfig{
-		URL: s.front.url(), Policy: skald.TrustRelay, Config: skald.Config{Store: &skald.MemoryStore{}, OnEvent: greet},
+		URL: s.front.url(), Policy: skald.TrustRelay, Store: &skald.MemoryStore{}, OnEvent: greet,
 	})
 	must(t, err)
-	phone, err := skald.NewClient(skald.ClientConfig{Config: skald.Config{Store: &skald.MemoryStore{}}})
+	phone, err := skald.NewClient(skald.ClientConfig{Store: &skald.MemoryStore{}})
 	must(t, err)
 	peers.Go(func() { _ = agent.Run(s.ctx) })
 	must(t, agent.WaitConnected(s.ctx))

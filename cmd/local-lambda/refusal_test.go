@@ -53,9 +53,9 @@ func TestOnlyAPendingPhoneIsCalledWaiting(t *testing.T) {
 			}
 
 			// Without a policy the computer leaves the decision to its user.
-			computer, err := skald.NewAgent(skald.AgentConfig{URL: address(s), Config: skald.Config{Store: &skald.MemoryStore{}}})
+			computer, err := skald.NewAgent(skald.AgentConfig{URL: address(s), Store: &skald.MemoryStore{}})
 			check(err)
-			phone, err := skald.NewClient(skald.ClientConfig{Config: skald.Config{Store: &skald.MemoryStore{}}})
+			phone, err := skald.NewClient(skald.ClientConfig{Store: &skald.MemoryStore{}})
 			check(err)
 			peers.Go(func() { _ = computer.Run(ctx) })
 			check(computer.WaitConnected(ctx))

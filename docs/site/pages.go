@@ -85,13 +85,13 @@ func (s site) add(name string) error {
 		}
 		switch n := n.(type) {
 		case *ast.Heading:
-			var words string
+			var words strings.Builder
 			for _, line := range n.Source() {
-				words += line.Str(source)
+				words.WriteString(line.Str(source))
 			}
-			n.SetAttribute("id", text.NewMultiLineValue(s.anchor(name, words), text.IdentityDecoder))
+			n.SetAttribute("id", text.NewMultiLineValue(s.anchor(name, words.String()), text.IdentityDecoder))
 			if page.Title == "" {
-				page.Title = words
+				page.Title = words.String()
 			}
 		case *ast.Link:
 			n.Destination, err = s.follow(name, page.Root, n.Destination.Value(source))

@@ -90,7 +90,7 @@ func TestWhenApiErrorsRings(t *testing.T) {
 // longID returns a resource's full logical id, with the hash suffix that the CDK adds.
 func longID(t testing.TB, tm *template, id string) string {
 	t.Helper()
-	for _, m := range strings.Split(tm.text, `"`) {
+	for m := range strings.SplitSeq(tm.text, `"`) {
 		if m != id && shortID(m) == id {
 			return m
 		}

@@ -44,7 +44,7 @@ func TestTwoRelaysAreNeverOneStack(t *testing.T) {
 		{scope: stage("Overridden", "444455556666/us-east-1"), own: environmentOf(production)},
 		{scope: constructs.NewConstruct(app, str("NoStage"))},
 	} {
-		_, err := New(c.scope, Props{Source: "../..", StackProps: awscdk.StackProps{Env: c.own}})
+		_, err := New(c.scope, Props{Source: "../..", Env: c.own})
 		both := "Prod/Blindpost and " + *c.scope.Node().Id() + "/Blindpost"
 		if err == nil || !strings.Contains(err.Error(), both) || !strings.Contains(err.Error(), "stack-name") {
 			t.Errorf("New = %v, want an error that names %s, and stack-name", err, both)
@@ -60,8 +60,8 @@ func TestRelaysOfOneNameAndStageHaveTheirOwnCode(t *testing.T) {
 	app := ownApp(t, nil)
 	for region, want := range map[string]string{"eu-central-1": "arm64", "us-east-1": "amd64"} {
 		relay := newRelay(t, constructs.NewConstruct(app, &region), Props{
-			StackProps: awscdk.StackProps{Env: environmentOf("/" + region)},
-			Settings:   contextOf("architecture=" + strings.Replace(want, "amd64", "x86_64", 1)),
+			Env:      environmentOf("/" + region),
+			Settings: contextOf("architecture=" + strings.Replace(want, "amd64", "x86_64", 1)),
 		})
 		if code := stagedCode(t, relay.Message); code != want {
 			t.Errorf("in %s the code is %q, want %q", region, code, want)

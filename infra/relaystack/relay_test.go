@@ -85,7 +85,7 @@ func TestTwoRelaysShareOnlyTheContext(t *testing.T) {
 		"blindpost:stack-name": "Staging", "blindpost:architecture": "x86_64", "blindpost:throttle-rate": 12, "blindpost:admitted": computers(64),
 		"blindpost:edge": true, "blindpost:agentknock-attestation": "check", "blindpost:agentknock-attestation-roots": "testdata/attestation-roots.pem",
 	}})
-	production := newRelay(t, app, Props{StackProps: awscdk.StackProps{StackName: str("Production")}})
+	production := newRelay(t, app, Props{StackName: str("Production")})
 
 	for relay, want := range map[*Relay]struct{ name, code, rate string }{
 		staging:    {"Staging", "amd64 " + admitlist.File + " " + rootsName, "12"},
@@ -167,8 +167,8 @@ func TestNewComparesWithTheStackInItsOwnEnvironment(t *testing.T) {
 	t.Setenv("CDK_DEFAULT_ACCOUNT", sampleTarget.account)
 	t.Setenv("CDK_DEFAULT_REGION", sampleTarget.region)
 	relay := newRelay(t, app, Props{
-		StackProps: awscdk.StackProps{Env: &awscdk.Environment{Account: str("999999999999"), Region: str("us-west-2")}},
-		Settings:   contextOf("mailbox-cap=150"),
+		Env:      &awscdk.Environment{Account: str("999999999999"), Region: str("us-west-2")},
+		Settings: contextOf("mailbox-cap=150"),
 	})
 	if f := findings(relay.Stack); !mentions(f, `"blindpost:table-name": "Restored",`) || !mentions(f, "Props.Settings") {
 		t.Errorf("the stack has the findings %q, want the lost key, and Props.Settings as its place", f)

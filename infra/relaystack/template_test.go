@@ -138,7 +138,7 @@ func (r resource) at(path string) string {
 
 func (r resource) value(path string) any {
 	var v any = r.Properties
-	for _, step := range strings.Split(path, ".") {
+	for step := range strings.SplitSeq(path, ".") {
 		switch in := v.(type) {
 		case map[string]any:
 			v = in[step]

@@ -119,7 +119,7 @@ func (z *zone) serve(dns net.PacketConn) {
 		if query.Unpack(buffer[:n]) != nil || len(query.Questions) != 1 {
 			continue
 		}
-		answer := dnsmessage.Message{Header: dnsmessage.Header{ID: query.ID, Response: true, RecursionAvailable: true}, Questions: query.Questions}
+		answer := dnsmessage.Message{ID: query.ID, Response: true, RecursionAvailable: true, Questions: query.Questions}
 		q := query.Questions[0]
 		address := z.lookUp(q.Name.String())
 		if !address.IsValid() {

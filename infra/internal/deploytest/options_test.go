@@ -64,9 +64,10 @@ func pushThroughSNS(t *testing.T, e *emulator, c *computer) {
 		{skald.PlatformAndroid, "android-token", "GCM", `{"fcmV1Message":`},
 	}
 	for _, app := range apps {
-		client, err := skald.NewClient(skald.ClientConfig{Platform: app.platform, DeviceToken: app.token, Config: skald.Config{
+		client, err := skald.NewClient(skald.ClientConfig{
+			Platform: app.platform, DeviceToken: app.token,
 			Store: &skald.MemoryStore{}, Dial: skald.DialOptions{TLSConfig: e.client}, RequestTimeout: waitTimeout,
-		}})
+		})
 		must(t, err)
 		pair := c.start("pair", "--yes")
 		code, _, err := skald.ParsePairingLink(pair.Expect(harness.LinkPattern))

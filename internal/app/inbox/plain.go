@@ -89,7 +89,7 @@ func newPlainItem(r *request, label string) *plainItem {
 		label += " · " + c.Source
 	}
 	// The expiry is set for each phone; this one is as long as any.
-	p := &plainItem{item: item{RequestID: r.id, CreatedAt: r.created.UnixMilli(), ExpiresAt: r.created.UnixMilli(), Label: label}}
+	p := &plainItem{RequestID: r.id, CreatedAt: r.created.UnixMilli(), ExpiresAt: r.created.UnixMilli(), Label: label}
 	var parts []string
 	detail := &p.Detail
 	switch c.Type {

@@ -21,7 +21,6 @@ import (
 	"blindpost/internal/test/rig"
 	"blindpost/internal/test/suite"
 	"blindpost/internal/test/util/transcript"
-	"blindpost/shared/gateway/server"
 	"blindpost/shared/push"
 	"blindpost/shared/standalone"
 )
@@ -66,13 +65,13 @@ func In(t *testing.T, scenario func(t *testing.T, w *World), change ...func(*sta
 	synctest.Test(t, func(t *testing.T) {
 		w := &World{T: t, Pushes: &Provider{}, Log: &transcript.Log{}, Secrets: suite.NewSecrets()}
 		w.Cfg = standalone.Config{
-			DataDir:   rig.DataDir(t),
-			Limits:    rig.OpenLimits(),
-			Trail:     1000,
-			Pusher:    w.Pushes,
-			PushText:  push.Text{Title: "Skald", Body: "Action required"},
-			Transport: server.Transport{TrustedProxies: []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8")}},
-			Log:       slog.New(slog.NewJSONHandler(w.Log, &slog.HandlerOptions{Level: slog.LevelDebug})),
+			DataDir:        rig.DataDir(t),
+			Limits:         rig.OpenLimits(),
+			Trail:          1000,
+			Pusher:         w.Pushes,
+			PushText:       push.Text{Title: "Skald", Body: "Action required"},
+			TrustedProxies: []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8")},
+			Log:            slog.New(slog.NewJSONHandler(w.Log, &slog.HandlerOptions{Level: slog.LevelDebug})),
 		}
 		for _, f := range change {
 			f(&w.Cfg)

@@ -157,7 +157,7 @@ func (s *simulation) refusedAgent(ctx context.Context, n int) {
 	}
 	tlsConfig := s.api.Client().Transport.(*http.Transport).TLSClientConfig.Clone()
 	agent, err := sk.NewAgent(sk.AgentConfig{
-		Config: sk.Config{Store: &sk.MemoryStore{}, Dial: sk.DialOptions{TLSConfig: tlsConfig, DialContext: dial}},
+		Store: &sk.MemoryStore{}, Dial: sk.DialOptions{TLSConfig: tlsConfig, DialContext: dial},
 		URL:    s.api.URL() + "/" + apigwtest.Stage,
 		Policy: sk.TrustRelay,
 	})

@@ -222,7 +222,7 @@ func (s *scene) computer() *sk.Inbox {
 
 func (s *scene) unknownComputer() sk.AgentConfig {
 	dial := sk.DialOptions{TLSConfig: s.tlsConfig().Clone(), DialContext: s.dialFrom(0)}
-	return sk.AgentConfig{Config: sk.Config{Store: &sk.MemoryStore{}, Dial: dial}, URL: s.api.URL() + "/" + apigwtest.Stage}
+	return sk.AgentConfig{Store: &sk.MemoryStore{}, Dial: dial, URL: s.api.URL() + "/" + apigwtest.Stage}
 }
 
 func (s *scene) runInbox(config sk.AgentConfig) *sk.Inbox {

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -82,9 +83,10 @@ func NewPhone(t testing.TB, o PhoneOptions) *Phone {
 	p := &Phone{t: t, options: o, Passkey: passkeytest.New(), stop: func() {}, accepted: map[string]bool{}, answers: map[string]string{}}
 	p.makeIdentity()
 	var err error
-	p.Client, err = skald.NewClient(skald.ClientConfig{URL: o.URL, DeviceToken: o.Subscription, Config: skald.Config{
+	p.Client, err = skald.NewClient(skald.ClientConfig{
+		URL: o.URL, DeviceToken: o.Subscription,
 		Store: &p.store, Dial: skald.DialOptions{TLSConfig: o.TLS}, OnEvent: p.handle, RequestTimeout: o.Patience,
-	}})
+	})
 	check(t, err)
 	t.Cleanup(p.Sleep)
 	return p
@@ -284,15 +286,16 @@ func (p *Phone) NextMessage() skald.Message {
 
 // String says what the phone shows.
 func (p *Phone) String() string {
-	text := "the phone " + p.options.Name + " shows:"
+	var text strings.Builder
+	text.WriteString("the phone " + p.options.Name + " shows:")
 	for _, r := range p.Requests() {
-		text += fmt.Sprintf("\n  request %.300s", r.Body)
+		fmt.Fprintf(&text, "\n  request %.300s", r.Body)
 	}
 	notes := p.Notes()
 	for _, n := range notes[max(0, len(notes)-20):] {
-		text += fmt.Sprintf("\n  notification %.300s", n.JSON)
+		fmt.Fprintf(&text, "\n  notification %.300s", n.JSON)
 	}
-	return text
+	return text.String()
 }
 
 func (p *Phone) eventually(what string, holds func() bool) {

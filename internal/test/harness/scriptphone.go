@@ -203,14 +203,14 @@ func (w *world) joins(p *scriptPhone) {
 	if in == nil {
 		w.Fatalf("the phone has accepted no introduction")
 	}
-	var names string
+	var names strings.Builder
 	for _, pairing := range in.Present() {
 		name := p.options.Name + "@" + in.hosts[slices.Index(in.Pairings, pairing)].Name
 		w.phones[name] = &scriptPhone{Phone: pairing}
 		pairing.Wake()
-		names += name + "\n"
+		names.WriteString(name + "\n")
 	}
-	w.print(names)
+	w.print(names.String())
 }
 
 // response reads a verb that answers the request whose title is its first argument.

@@ -11,7 +11,7 @@ import (
 
 // loneViewer is a viewer behind API Gateway whose frames stay in its socket's channel.
 func loneViewer() *viewer {
-	h := &History{Plan: Plan{House: Cloud}, began: time.Now(), rand: rand.New(rand.NewPCG(1, 1))}
+	h := &History{House: Cloud, began: time.Now(), rand: rand.New(rand.NewPCG(1, 1))}
 	a := &aelosWorkload{h: h, handshakes: map[string]*handshake{}}
 	v := a.newViewer("viewer", true, "")
 	v.sock = &socket{peer: v.peer, up: simplexLink{h: h, latency: time.Millisecond}, out: make(chan ws.Frame, 16)}

@@ -25,7 +25,7 @@ func behind(from, to moment) *faultPeriod {
 
 // byHand is a history of the cloud that has ended at second 1000. The agent sends to phone 1.
 func byHand(faults ...*faultPeriod) *namespace {
-	h := &History{Plan: Plan{House: Cloud, Ordered: true, Cap: 2, TTL: week}, Counts: map[string]int{}, faultPeriods: faults, over: true, last: 1000 * second}
+	h := &History{House: Cloud, Ordered: true, Cap: 2, TTL: week, Counts: map[string]int{}, faultPeriods: faults, over: true, last: 1000 * second}
 	for _, f := range faults {
 		h.Steps = append(h.Steps, f.Step)
 	}

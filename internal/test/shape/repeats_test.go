@@ -46,7 +46,7 @@ func TestRepeatsAreListed(t *testing.T) {
 			find(read("shared/dialect/aelos/payload.go"), `type\w+ += (0x0\d)`)),
 	} {
 		var rows []string
-		for _, line := range strings.Split(section, "\n") {
+		for line := range strings.SplitSeq(section, "\n") {
 			if strings.HasPrefix(line, "| "+dialect+":") {
 				rows = append(rows, line)
 			}

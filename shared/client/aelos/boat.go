@@ -48,7 +48,7 @@ func NewBoat(cfg BoatConfig) *Boat {
 	if cfg.Proto == 0 {
 		cfg.Proto = 2
 	}
-	return &Boat{common: common{proto: cfg.Proto}, cfg: cfg, left: recent.Set[Tag]{Keep: keepLeft}, sessions: map[Tag]*Session{}}
+	return &Boat{proto: cfg.Proto, cfg: cfg, left: recent.Set[Tag]{Keep: keepLeft}, sessions: map[Tag]*Session{}}
 }
 
 // Hello begins a connection.

@@ -39,7 +39,7 @@ func NewViewer(cfg ViewerConfig) *Viewer {
 	if cfg.Proto == 0 {
 		cfg.Proto = 2
 	}
-	return &Viewer{common: common{proto: cfg.Proto}, cfg: cfg}
+	return &Viewer{proto: cfg.Proto, cfg: cfg}
 }
 
 // Hello begins a connection.

@@ -223,7 +223,7 @@ type Answer struct {
 // Otherwise the next connection sends it. [Answer.Accepted] tells when the relay has it.
 func (d *Desk) Respond(clientID, requestID string, payload json.RawMessage) *Answer {
 	f := Frame{Type: Message, ClientID: clientID, RequestID: requestID, Kind: Response, Payload: slices.Clone(payload)}
-	o := &outgoing{operation: operation{frame: f}}
+	o := &outgoing{frame: f}
 	d.mu.Lock()
 	d.putLast(&o.operation)
 	d.out = append(d.out, o)
@@ -259,7 +259,7 @@ func (a *Answer) until(ctx context.Context, what string, ok func() bool) error {
 // returns nil only if the relay has said that the client is revoked.
 func (d *Desk) SetClientState(ctx context.Context, clientID, state string) error {
 	f := Frame{Type: SetClientState, ClientID: clientID, State: state}
-	s := &change{operation: operation{frame: f}, held: true}
+	s := &change{frame: f, held: true}
 	d.mu.Lock()
 	d.addChange(s)
 	d.mu.Unlock()

@@ -139,12 +139,12 @@ func (c *Client) savePairing(qr PairingQR) error {
 		if p := s.peer(qr.AgentKey); p != nil {
 			p.restartReceiveCounter()
 		} else {
-			s.Peers = append(s.Peers, PeerState{Peer: Peer{
+			s.Peers = append(s.Peers, PeerState{
 				Key:      qr.AgentKey,
 				Exchange: qr.AgentExchange,
 				Status:   StatusAuthorized,
 				PairedAt: time.UnixMilli(time.Now().UnixMilli()),
-			}})
+			})
 		}
 		s.PairedAgent = &PairedAgent{RelayURL: qr.RelayURL, Key: qr.AgentKey}
 		return nil

@@ -171,7 +171,7 @@ func TestConfigIsChecked(t *testing.T) {
 		return err
 	}
 	client := func(change func(*ClientConfig)) error {
-		c := ClientConfig{Config: Config{Store: &MemoryStore{}}}
+		c := ClientConfig{Store: &MemoryStore{}}
 		change(&c)
 		_, err := NewClient(c)
 		return err

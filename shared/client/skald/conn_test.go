@@ -279,8 +279,10 @@ func TestHandshakeIsStrict(t *testing.T) {
 					}
 				})
 				rec := newRecorder(t)
-				a, err := NewAgent(AgentConfig{URL: url, Config: Config{
-					Store: &MemoryStore{}, Dial: o, OnEvent: ToChannel(rec.events)}})
+				a, err := NewAgent(AgentConfig{
+					URL:   url,
+					Store: &MemoryStore{}, Dial: o, OnEvent: ToChannel(rec.events),
+				})
 				if err != nil {
 					t.Fatal(err)
 				}

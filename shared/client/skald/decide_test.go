@@ -11,9 +11,9 @@ func TestApproveHoldsForTheKeysThatWereCompared(t *testing.T) {
 	good := ExchangeKey{1}
 	bad := ExchangeKey{2}
 	key := PublicKey{7}
-	agent, err := NewAgent(AgentConfig{URL: "ws://localhost", Config: Config{Store: NewMemoryStore(State{
-		Role: RoleAgent, Seed: Seed{1}, Peers: []PeerState{{Peer: Peer{Key: key, Exchange: good, Status: StatusPending}}},
-	})}})
+	agent, err := NewAgent(AgentConfig{URL: "ws://localhost", Store: NewMemoryStore(State{
+		Role: RoleAgent, Seed: Seed{1}, Peers: []PeerState{{Key: key, Exchange: good, Status: StatusPending}},
+	})})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -23,13 +23,11 @@ func someState(counter uint64) State {
 		Role: RoleAgent,
 		Seed: Seed{1, 2, 3},
 		Peers: []PeerState{{
-			Peer: Peer{
-				Key:      PublicKey{4},
-				Exchange: ExchangeKey{5},
-				Platform: PlatformIOS,
-				Status:   StatusAuthorized,
-				PairedAt: time.UnixMilli(1750000000000),
-			},
+			Key:          PublicKey{4},
+			Exchange:     ExchangeKey{5},
+			Platform:     PlatformIOS,
+			Status:       StatusAuthorized,
+			PairedAt:     time.UnixMilli(1750000000000),
 			SendReserved: counter,
 			ReceiveSeen:  7,
 			DatedSeen:    1 << 60,
@@ -203,7 +201,7 @@ func TestFileStoreRefusesUnusableState(t *testing.T) {
 		if _, err := f.Load(); !errors.Is(err, ErrState) {
 			t.Errorf("%s: Load = %v, want ErrState", c.name, err)
 		}
-		if _, err := NewAgent(AgentConfig{URL: "wss://relay.test", Config: Config{Store: f}}); !errors.Is(err, ErrState) {
+		if _, err := NewAgent(AgentConfig{URL: "wss://relay.test", Store: f}); !errors.Is(err, ErrState) {
 			t.Errorf("%s: NewAgent = %v, want ErrState", c.name, err)
 		}
 		if b, err := os.ReadFile(path); err != nil || string(b) != c.content {
@@ -233,13 +231,11 @@ func TestStateCodec(t *testing.T) {
 	})
 	peer := rapid.Custom(func(t *rapid.T) PeerState {
 		return PeerState{
-			Peer: Peer{
-				Key:      key.Draw(t, "key"),
-				Exchange: key.Draw(t, "exchange"),
-				Platform: rapid.SampledFrom([]Platform{0, 1, 2}).Draw(t, "platform"),
-				Status:   rapid.SampledFrom([]Status{StatusPending, StatusAuthorized, StatusDenied, StatusRevoked}).Draw(t, "status"),
-				PairedAt: at.Draw(t, "paired"),
-			},
+			Key:          key.Draw(t, "key"),
+			Exchange:     key.Draw(t, "exchange"),
+			Platform:     rapid.SampledFrom([]Platform{0, 1, 2}).Draw(t, "platform"),
+			Status:       rapid.SampledFrom([]Status{StatusPending, StatusAuthorized, StatusDenied, StatusRevoked}).Draw(t, "status"),
+			PairedAt:     at.Draw(t, "paired"),
 			SendReserved: rapid.Uint64().Draw(t, "reserved"),
 			ReceiveSeen:  rapid.Uint64().Draw(t, "seen"),
 			DatedSeen:    rapid.Uint64().Draw(t, "dated"),

@@ -132,8 +132,8 @@ func (r *fakeRelay) agent(t *testing.T, change func(*AgentConfig)) testAgent {
 	t.Helper()
 	rec := newRecorder(t)
 	cfg := AgentConfig{
-		Config: Config{Store: &MemoryStore{}, OnEvent: ToChannel(rec.events), Dial: r.dial, Rand: &zeroJitter{n: 1}},
-		URL:    r.url,
+		Store: &MemoryStore{}, OnEvent: ToChannel(rec.events), Dial: r.dial, Rand: &zeroJitter{n: 1},
+		URL: r.url,
 	}
 	if change != nil {
 		change(&cfg)
@@ -156,7 +156,7 @@ func (r *fakeRelay) client(t *testing.T, change func(*ClientConfig)) testClient 
 	t.Helper()
 	rec := newRecorder(t)
 	cfg := ClientConfig{
-		Config: Config{Store: &MemoryStore{}, OnEvent: ToChannel(rec.events), Dial: r.dial, Rand: &zeroJitter{n: 77}},
+		Store: &MemoryStore{}, OnEvent: ToChannel(rec.events), Dial: r.dial, Rand: &zeroJitter{n: 77},
 	}
 	if change != nil {
 		change(&cfg)

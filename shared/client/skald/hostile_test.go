@@ -123,9 +123,9 @@ func TestRedirectsAreNotFollowed(t *testing.T) {
 // A client does not speak to a relay without TLS on another computer, wherever its URL is
 // from.
 func TestPlainRelaysAreRefused(t *testing.T) {
-	client, err := NewClient(ClientConfig{Config: Config{Store: &MemoryStore{}, Dial: DialOptions{
+	client, err := NewClient(ClientConfig{Store: &MemoryStore{}, Dial: DialOptions{
 		DialContext: (&pipeListener{closed: make(chan struct{})}).dial,
-	}}})
+	}})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -145,7 +145,7 @@ func TestFalseClientsDoNotEndPairing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := State{Role: RoleAgent, Seed: Seed{7}}
 		for i := range maxPeers {
-			p := PeerState{Peer: Peer{Key: PublicKey{byte(i), byte(i >> 8), 1}, Status: StatusPending}}
+			p := PeerState{Key: PublicKey{byte(i), byte(i >> 8), 1}, Status: StatusPending}
 			switch i {
 			case 0:
 				p.Status = StatusAuthorized
@@ -230,10 +230,10 @@ func TestForgottenClientsAreForgottenAtLast(t *testing.T) {
 		s := State{Role: RoleAgent, Seed: Seed{7}}
 		for i := range 3 {
 			s.Peers = append(s.Peers, PeerState{
-				Peer: Peer{Key: PublicKey{byte(i + 1)}, Status: StatusRevoked}, ReceiveSeen: uint64(i % 2),
+				Key: PublicKey{byte(i + 1)}, Status: StatusRevoked, ReceiveSeen: uint64(i % 2),
 			})
 		}
-		a, err := NewAgent(AgentConfig{Config: Config{Store: NewMemoryStore(s)}, URL: "wss://relay.test"})
+		a, err := NewAgent(AgentConfig{Store: NewMemoryStore(s), URL: "wss://relay.test"})
 		if err != nil {
 			t.Fatal(err)
 		}

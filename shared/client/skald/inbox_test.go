@@ -26,9 +26,10 @@ type testInbox struct {
 func (r *fakeRelay) inbox(t *testing.T, store Store) testInbox {
 	t.Helper()
 	rec := newRecorder(t)
-	in, err := NewInbox(InboxConfig{Label: "desk", AgentConfig: AgentConfig{
-		Config: Config{Store: store, OnEvent: ToChannel(rec.events), Dial: r.dial}, URL: r.url, Policy: TrustRelay,
-	}})
+	in, err := NewInbox(InboxConfig{
+		Label: "desk",
+		Store: store, OnEvent: ToChannel(rec.events), Dial: r.dial, URL: r.url, Policy: TrustRelay,
+	})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -20,7 +20,7 @@ func suspendedInbox(t *testing.T, b Backoff) (*fakeRelay, *Inbox, *recorder) {
 	r.misbehave(suspended)
 	rec := newRecorder(t)
 	config := Config{Store: &MemoryStore{}, OnEvent: ToChannel(rec.events), Dial: r.dial, Backoff: b, Rand: &zeroJitter{}}
-	in, err := NewInbox(InboxConfig{AgentConfig: AgentConfig{Config: config, URL: r.url}})
+	in, err := NewInbox(InboxConfig{Config: config, URL: r.url})
 	if err != nil {
 		t.Fatal(err)
 	}

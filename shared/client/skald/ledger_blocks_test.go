@@ -257,7 +257,7 @@ func TestCountersOfManyPeersSurviveAnyHistory(t *testing.T) {
 					f.pass(15 * 24 * time.Hour)
 					err := l.update(func(s *State) error {
 						i := s.indexOf(key)
-						s.Peers = append(append(s.Peers[:i:i], s.Peers[i+1:]...), PeerState{Peer: Peer{Key: key, Status: StatusAuthorized}})
+						s.Peers = append(append(s.Peers[:i:i], s.Peers[i+1:]...), PeerState{Key: key, Status: StatusAuthorized})
 						return nil
 					})
 					if err != nil && store.lateErr != nil {

@@ -53,7 +53,7 @@ func pipeToRelay(t *testing.T, relay func(ctx context.Context, ws *websocket.Con
 	if err != nil {
 		t.Fatal(err)
 	}
-	agent, err := NewAgent(AgentConfig{URL: "ws://localhost", Config: Config{Store: &MemoryStore{}, OnEvent: func(context.Context, Event) {}}})
+	agent, err := NewAgent(AgentConfig{URL: "ws://localhost", Store: &MemoryStore{}, OnEvent: func(context.Context, Event) {}})
 	if err != nil {
 		t.Fatal(err)
 	}

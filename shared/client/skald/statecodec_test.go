@@ -99,7 +99,7 @@ func BenchmarkParseState(b *testing.B) {
 	for _, count := range []int{4000, 40_000} {
 		s := State{Role: RoleAgent}
 		for i := range count {
-			s.Peers = append(s.Peers, PeerState{Peer: Peer{Key: PublicKey{byte(i), byte(i >> 8)}, Status: StatusRevoked}})
+			s.Peers = append(s.Peers, PeerState{Key: PublicKey{byte(i), byte(i >> 8)}, Status: StatusRevoked})
 		}
 		doc, _ := encodeState(s)
 		b.Run(fmt.Sprint(count), func(b *testing.B) {

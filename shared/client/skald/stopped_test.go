@@ -27,11 +27,9 @@ func init() {
 		return
 	}
 	a, err := NewAgent(AgentConfig{
-		Config: Config{
-			Store: &MemoryStore{}, KeepAlive: 50 * time.Millisecond, PongTimeout: stoppedPong,
-			OnEvent: func(_ context.Context, e Event) { fmt.Printf("%T %+v\n", e, e) },
-		},
-		URL: url,
+		Store: &MemoryStore{}, KeepAlive: 50 * time.Millisecond, PongTimeout: stoppedPong,
+		OnEvent: func(_ context.Context, e Event) { fmt.Printf("%T %+v\n", e, e) },
+		URL:     url,
 	})
 	if err == nil {
 		err = a.Run(context.Background())

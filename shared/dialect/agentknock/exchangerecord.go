@@ -167,13 +167,11 @@ func (x *exchangeRecord) attrs() table.Attrs {
 
 func exchangeRecordFrom(id string, a table.Attrs) *exchangeRecord {
 	x := &exchangeRecord{
-		Exchange: Exchange{
-			Phase:      Phase(a[exchangePhase].Num()),
-			Request:    Delivery(a[exchangeRequest].Num()),
-			Response:   Delivery(a[exchangeResponse].Num()),
-			Completion: Delivery(a[exchangeCompletion].Num()),
-		},
-		ID: id, Client: a[exchangeClient].Str(), Address: a[exchangeAddress].Str(), Network: a[exchangeNetwork].Str(),
+		Phase:      Phase(a[exchangePhase].Num()),
+		Request:    Delivery(a[exchangeRequest].Num()),
+		Response:   Delivery(a[exchangeResponse].Num()),
+		Completion: Delivery(a[exchangeCompletion].Num()),
+		ID:         id, Client: a[exchangeClient].Str(), Address: a[exchangeAddress].Str(), Network: a[exchangeNetwork].Str(),
 		Seq: a[exchangeSeq].Num(), Version: a[exchangeVersion].Num(),
 		Sizes:  make(map[kind]int64),
 		ConnAt: timeFrom(a[exchangeConnAt]), LastRepost: a[exchangeLastRepost].Num(), Resumed: a[exchangeResumed].Num() == 1,

@@ -241,7 +241,7 @@ func (ex *exchanges) endExchanges(ctx context.Context, keys deviceKeys, client s
 		if e.client != client {
 			continue
 		}
-		cmd := command{scope: scope{Client: client, Request: e.id}, event: End}
+		cmd := command{Client: client, Request: e.id, event: End}
 		if _, err := ex.apply(ctx, keys, cmd); err != nil {
 			return n, err
 		}

@@ -49,7 +49,7 @@ func TestDecode(t *testing.T) {
 		{"response", deviceRules, `{"type":"message",` + ids + `,"kind":"response","payload":[]}`, frame{Type: "message", scope: of(response), Payload: []byte(`[]`)}, nil},
 		{"a device requests", deviceRules, `{"type":"message",` + ids + `,"kind":"request","payload":[]}`, frame{Type: "message", scope: both}, errKind},
 		{"set state", deviceRules, `{"type":"set_client_state","client_id":"` + aClient + `","state":"active","request_id":3}`,
-			frame{Type: "set_client_state", scope: scope{Client: aClient}, State: "active"}, nil},
+			frame{Type: "set_client_state", Client: aClient, State: "active"}, nil},
 		{"set to an unknown state", deviceRules, `{"type":"set_client_state","client_id":"` + aClient + `","state":"asleep"}`, frame{Type: "set_client_state"}, errState},
 		{"set nobody", deviceRules, `{"type":"set_client_state","state":"active"}`, frame{Type: "set_client_state"}, errNoID},
 		{"no object", clientRules, `[]`, frame{}, errNotJSON},

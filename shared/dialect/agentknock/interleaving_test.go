@@ -24,7 +24,7 @@ func TestClientThatComesBetweenTwoReads(t *testing.T) {
 	send := func(k string, e Event) {
 		t.Helper()
 		m := command{
-			scope: scope{Client: x.client, Request: x.id, Kind: kind(k)}, event: e,
+			Client: x.client, Request: x.id, Kind: kind(k), event: e,
 			payload: []byte(x.payload(k)), conn: client, connAt: conn.At, pairing: s.Pairing,
 		}
 		if _, err := c.knock.exchanges.apply(t.Context(), s.keys(), m); err != nil {

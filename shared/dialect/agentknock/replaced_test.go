@@ -145,7 +145,7 @@ func TestAckBeforeReceipt(t *testing.T) {
 				t.Fatal(err)
 			}
 			m := command{
-				scope: scope{Client: x.client, Request: x.id, Kind: kind(k)}, event: RequestSent,
+				Client: x.client, Request: x.id, Kind: kind(k), event: RequestSent,
 				payload: []byte(x.payload(k)), conn: client, connAt: conn.At,
 			}
 			if k == peer.Completion {

@@ -112,7 +112,7 @@ func TestResumeWhileItsRequestIsHandled(t *testing.T) {
 		c.ops = 0
 		c.stallAt = at
 		c.meanwhile = func() {
-			m := command{scope: scope{Client: x.client, Request: x.id, Kind: peer.Request}, payload: []byte("1"), conn: older, connAt: conn.At, at: c.now}
+			m := command{Client: x.client, Request: x.id, Kind: peer.Request, payload: []byte("1"), conn: older, connAt: conn.At, at: c.now}
 			out, err := c.knock.exchanges.apply(t.Context(), s.keys(), m)
 			if err != nil {
 				t.Fatal(err)

@@ -119,7 +119,7 @@ func merge(single map[string]string, multi map[string][]string, canonical func(s
 // firstProtocol is the subprotocol that the client prefers.
 func firstProtocol(h http.Header) string {
 	for _, v := range h[protocolHeader] {
-		for _, p := range strings.Split(v, ",") {
+		for p := range strings.SplitSeq(v, ",") {
 			p = strings.TrimSpace(p)
 			if p != "" {
 				return p

@@ -60,10 +60,12 @@ func (silentHandler) Disconnect(context.Context, gateway.DisconnectEvent) error 
 // idleChild is the server process. It prints its address, then one line of
 // numbers for each line it reads.
 func idleChild(mode string) {
-	o := Options{NewConn: ids(), Transport: Transport{TrustedProxies: loopback}, Logger: quiet()}
-	// The peers answer no keep-alive ping, and a loaded machine may need minutes to connect them all.
-	o.PingEvery = time.Hour
-	o.IdleAfter = 2 * time.Hour
+	o := Options{
+		NewConn: ids(), TrustedProxies: loopback, Logger: quiet(),
+		// The peers answer no keep-alive ping, and a loaded machine may need minutes to connect them all.
+		PingEvery: time.Hour,
+		IdleAfter: 2 * time.Hour,
+	}
 	if mode == "TLS" {
 		o.TLS, _ = testCert()
 	}

@@ -51,7 +51,7 @@ func quiet() *slog.Logger { return slog.New(slog.NewTextHandler(io.Discard, nil)
 // newServer makes a server that trusts a proxy on loopback and logs nothing.
 func newServer(t testing.TB, h gateway.Handler, change ...func(*Options)) *Server {
 	t.Helper()
-	o := Options{NewConn: ids(), Transport: Transport{TrustedProxies: loopback}, Logger: quiet()}
+	o := Options{NewConn: ids(), TrustedProxies: loopback, Logger: quiet()}
 	for _, f := range change {
 		f(&o)
 	}

@@ -297,7 +297,7 @@ func TestPipePingsOfAPeerKeepIt(t *testing.T) {
 func TestPipeOneTooMany(t *testing.T) {
 	withPipeRig(t, func(p *pipeRig) {
 		var all []*rawPeer
-		for _, id := range strings.Fields("1 2 3 4 5 6 7") {
+		for id := range strings.FieldsSeq("1 2 3 4 5 6 7") {
 			a, _ := p.pair(id)
 			all = append(all, a)
 		}

@@ -104,7 +104,7 @@ func forwardedSecure(values []string) bool {
 	if len(values) == 0 {
 		return false
 	}
-	for _, v := range strings.Split(strings.Join(values, ","), ",") {
+	for v := range strings.SplitSeq(strings.Join(values, ","), ",") {
 		switch strings.ToLower(strings.TrimSpace(v)) {
 		case "https", "wss":
 		default:

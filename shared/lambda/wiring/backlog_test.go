@@ -136,7 +136,7 @@ func pairPhone(ctx context.Context, t *testing.T, h *stack, config skald.Config)
 	phone, err := skald.NewClient(skald.ClientConfig{Config: config, DeviceToken: "token"})
 	must(t, err)
 	agent, err := skald.NewAgent(skald.AgentConfig{
-		URL: h.URL(), Policy: skald.TrustRelay, Config: skald.Config{Store: &skald.MemoryStore{}, Dial: config.Dial},
+		URL: h.URL(), Policy: skald.TrustRelay, Store: &skald.MemoryStore{}, Dial: config.Dial,
 	})
 	must(t, err)
 	go agent.Run(ctx)

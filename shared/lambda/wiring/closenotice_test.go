@@ -50,7 +50,7 @@ func TestReplacedAgentIsTold(t *testing.T) {
 					return c
 				}
 				other := dial()
-				agent, err := skald.NewAgent(skald.AgentConfig{URL: h.URL(), Config: skald.Config{Store: &skald.MemoryStore{}, Dial: options}})
+				agent, err := skald.NewAgent(skald.AgentConfig{URL: h.URL(), Store: &skald.MemoryStore{}, Dial: options})
 				must(t, err)
 				ended := make(chan error, 1)
 				go func() { ended <- agent.Run(ctx) }()

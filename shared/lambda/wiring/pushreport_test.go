@@ -35,7 +35,7 @@ func TestAgentLearnsThatAPushHasFailed(t *testing.T) {
 		dial := skald.DialOptions{HTTPClient: h.Client()}
 		agent, err := skald.NewAgent(skald.AgentConfig{
 			URL: h.URL(), ReportPushes: true,
-			Config: skald.Config{Store: &skald.MemoryStore{}, Dial: dial, OnEvent: keepReport},
+			Store: &skald.MemoryStore{}, Dial: dial, OnEvent: keepReport,
 		})
 		must(t, err)
 		go agent.Run(ctx)
@@ -56,7 +56,7 @@ func TestAgentLearnsThatAPushHasFailed(t *testing.T) {
 		} {
 			phone, err := skald.NewClient(skald.ClientConfig{
 				DeviceToken: tt.token, Platform: skald.PlatformAndroid,
-				Config: skald.Config{Store: &skald.MemoryStore{}, Dial: dial},
+				Store: &skald.MemoryStore{}, Dial: dial,
 			})
 			must(t, err)
 			code, err := agent.StartPairing(ctx, time.Minute)

@@ -72,7 +72,7 @@ func newPushScenario(t *testing.T, faults *pushFaults) pushScenario {
 	config := func() skald.Config {
 		return skald.Config{Store: &skald.MemoryStore{}, Dial: skald.DialOptions{HTTPClient: h.Client()}}
 	}
-	in, err := skald.NewInbox(skald.InboxConfig{AgentConfig: skald.AgentConfig{URL: h.URL(), Config: config()}})
+	in, err := skald.NewInbox(skald.InboxConfig{URL: h.URL(), Config: config()})
 	must(t, err)
 	go in.Run(ctx)
 	must(t, in.Connect(ctx))

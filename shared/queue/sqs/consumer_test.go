@@ -69,7 +69,7 @@ func TestConsume(t *testing.T) {
 				mu.Lock()
 				ran[m.Body[:1]] = append(ran[m.Body[:1]], m.Body)
 				mu.Unlock()
-				for _, f := range strings.Fields(tt.fails) {
+				for f := range strings.FieldsSeq(tt.fails) {
 					switch f {
 					case m.Body:
 						return errors.New("failed on purpose")

@@ -48,7 +48,7 @@ func (r *recentRequests) record(id, from string, now time.Time, listed bool) boo
 		if len(r.byID) >= maxRecent {
 			r.dropOldest()
 		}
-		x = &recentRequest{Request: Request{ID: id, First: now}}
+		x = &recentRequest{ID: id, First: now}
 		r.byID[id] = x
 	}
 	x.From = from

@@ -16,7 +16,7 @@ type Protocol struct {
 }
 
 // noProtocol stands for a protocol that stored data names but this process does not run.
-var noProtocol = &Protocol{Features: Features{ReplacedCode: gateway.CloseReplaced}}
+var noProtocol = &Protocol{ReplacedCode: gateway.CloseReplaced}
 
 // Protocols are the protocols of a relay. The list does not change after the first event.
 type Protocols struct{ all []*Protocol }

@@ -54,10 +54,11 @@ func (l *lazyAgent) start() (*skald.Agent, context.Context, error) {
 		return l.conversation.inbox.Agent(), l.run, nil
 	}
 	// An inbox runs only once. The store carries the keys and the phones to the next.
-	in, err := skald.NewInbox(skald.InboxConfig{Label: "Demo agent", AgentConfig: skald.AgentConfig{
-		URL:    l.url,
-		Config: skald.Config{Store: &l.store, Dial: l.dial, OnEvent: l.event},
-	}})
+	in, err := skald.NewInbox(skald.InboxConfig{
+		Label: "Demo agent",
+		URL:   l.url,
+		Store: &l.store, Dial: l.dial, OnEvent: l.event,
+	})
 	if err != nil {
 		return nil, nil, err
 	}

@@ -129,10 +129,10 @@ func (s *fixture) visit() visitor {
 	code, err := skald.ParsePairingQR(s.code().Body.Bytes())
 	s.must(err)
 	v := visitor{fixture: s, events: make(chan skald.Event, 1000), ended: make(chan error, 1)}
-	v.client, err = skald.NewClient(skald.ClientConfig{Config: skald.Config{
+	v.client, err = skald.NewClient(skald.ClientConfig{
 		Store: &skald.MemoryStore{}, OnEvent: skald.ToChannel(v.events), Dial: skald.DialOptions{TLSConfig: s.relay.TLS()},
 		Backoff: skald.Backoff{Min: 20 * time.Millisecond, Max: time.Second},
-	}})
+	})
 	s.must(err)
 	s.must(v.client.Pair(s.ctx, code))
 	go func() { v.ended <- v.client.Run(s.ctx) }()

@@ -206,7 +206,7 @@ func TestPoison(t *testing.T) {
 
 // containsFrame reports whether any base64 string in a DynamoDB request contains want once decoded.
 func containsFrame(request, want []byte) bool {
-	for _, field := range bytes.Split(request, []byte{'"'}) {
+	for field := range bytes.SplitSeq(request, []byte{'"'}) {
 		if raw, err := base64.StdEncoding.AppendDecode(nil, field); err == nil && bytes.Contains(raw, want) {
 			return true
 		}

@@ -11,7 +11,6 @@ import (
 	"blindpost/internal/test/rig"
 	"blindpost/internal/test/skald/conformance"
 	"blindpost/shared/dialect/skald"
-	"blindpost/shared/gateway/server"
 	"blindpost/shared/push"
 	"blindpost/shared/standalone"
 )
@@ -58,7 +57,7 @@ func openInProcess(t *testing.T, o conformance.Settings) conformance.Target {
 		Limits:    limits(o),
 		Pusher:    pushes,
 		PushText:  push.Text{Title: "Skald", Body: "Action required"},
-		Transport: server.Transport{PingEvery: o.PingInterval, IdleAfter: o.IdleTimeout},
+		PingEvery: o.PingInterval, IdleAfter: o.IdleTimeout,
 	}))
 	target.Lacks = append(target.Lacks,
 		"Property1_KillWhileTheRecipientIsAway", "Property1_KillWhileTheRecipientReads", "Property1_KillDuringPairing",

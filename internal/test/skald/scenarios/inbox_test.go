@@ -100,8 +100,10 @@ func (w *world) computer(dial skald.DialOptions, store *skald.MemoryStore, chang
 		change(&config)
 	}
 	var err error
-	d.Inbox, err = skald.NewInbox(skald.InboxConfig{Label: "desk", AgentConfig: skald.AgentConfig{
-		Config: config, URL: "ws://localhost", Policy: skald.TrustRelay}})
+	d.Inbox, err = skald.NewInbox(skald.InboxConfig{
+		Label:  "desk",
+		Config: config, URL: "ws://localhost", Policy: skald.TrustRelay,
+	})
 	w.must(err)
 	d.run(d.Run, d.Connect)
 	return d
@@ -126,7 +128,7 @@ func (d *computer) app() *webApp {
 	w := d.w
 	a := &webApp{endpoint: &endpoint{w: d.w}}
 	var err error
-	a.client, err = skald.NewClient(skald.ClientConfig{Platform: skald.PlatformAndroid, Config: skald.Config{Store: &a.store, Dial: d.dial, OnEvent: a.handle}})
+	a.client, err = skald.NewClient(skald.ClientConfig{Platform: skald.PlatformAndroid, Store: &a.store, Dial: d.dial, OnEvent: a.handle})
 	w.must(err)
 	a.client.SetDeviceToken("the token")
 	window, err := d.Agent().StartPairing(w.within(time.Minute), 0)

@@ -55,15 +55,17 @@ func pairPipeEnds(t *testing.T, url string, dial skald.DialOptions) *pipeEnds {
 		}
 	}
 	var err error
-	e.agent, err = skald.NewAgent(skald.AgentConfig{URL: url, Config: skald.Config{
+	e.agent, err = skald.NewAgent(skald.AgentConfig{
+		URL:   url,
 		Store: &skald.MemoryStore{}, Dial: dial, OnEvent: on(e.invited),
-	}})
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
-	e.client, err = skald.NewClient(skald.ClientConfig{Platform: skald.PlatformIOS, Config: skald.Config{
-		Store: &skald.MemoryStore{}, Dial: dial, OnEvent: on(e.asked),
-	}})
+	e.client, err = skald.NewClient(skald.ClientConfig{
+		Platform: skald.PlatformIOS,
+		Store:    &skald.MemoryStore{}, Dial: dial, OnEvent: on(e.asked),
+	})
 	if err != nil {
 		t.Fatal(err)
 	}

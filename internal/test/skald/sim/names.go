@@ -91,11 +91,12 @@ func (w *world) describePlain(f *skaldpb.RelayFrame) string {
 		return fmt.Sprintf("PresenceEvent %s %s", name(f.PresenceEvent.GetPubkey()),
 			onOff(f.PresenceEvent.GetStatus() == skaldpb.Status_STATUS_ONLINE))
 	case *skaldpb.RelayFrame_PresenceList:
-		out := "PresenceList"
+		var out strings.Builder
+		out.WriteString("PresenceList")
 		for _, pub := range f.PresenceList.GetOnline() {
-			out += " " + name(pub)
+			out.WriteString(" " + name(pub))
 		}
-		return out
+		return out.String()
 	case *skaldpb.RelayFrame_PeerOffline:
 		return "PeerOffline " + name(f.PeerOffline.GetPeer())
 	case *skaldpb.RelayFrame_ClientPaired:

@@ -3,6 +3,7 @@ package sim
 import (
 	"encoding/hex"
 	"fmt"
+	"strings"
 	"time"
 
 	"blindpost/internal/test/skald/rawpeer"
@@ -193,15 +194,16 @@ func (k *connection) sendAuth() {
 func (k *connection) sendAuthorize(list map[*peer]bool) {
 	e := &sentFrame{list: true, listed: make(map[*peer]bool)}
 	var keys [][]byte
-	what := "Authorize"
+	var what strings.Builder
+	what.WriteString("Authorize")
 	for _, p := range k.peer.space.phones {
 		if list[p] {
 			keys = append(keys, p.ident.Pub)
 			e.listed[p] = true
-			what += " " + p.name
+			what.WriteString(" " + p.name)
 		}
 	}
-	k.send(what, rawpeer.Authorize(keys...), e)
+	k.send(what.String(), rawpeer.Authorize(keys...), e)
 }
 
 func (k *connection) sendPairingStart(ttl uint32) {

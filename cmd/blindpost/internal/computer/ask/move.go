@@ -27,7 +27,7 @@ type moveCommand struct {
 }
 
 func newMove(e cli.Env) *moveCommand {
-	c := &moveCommand{relayCommand: relayCommand{Command: askcmd.New(e, "move", "--relay URL [flags]", moveAbout)}}
+	c := &moveCommand{Command: askcmd.New(e, "move", "--relay URL [flags]", moveAbout)}
 	c.addFlags("new `url` of the relay")
 	c.BoolVar(&c.removePhones, "remove-phones", false, "remove all phones once the new address answers")
 	return c

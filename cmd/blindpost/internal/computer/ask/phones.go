@@ -192,7 +192,7 @@ func stateOf(r daemon.Report, phone statefile.Phone) inbox.PhoneStatus {
 			}
 		}
 	}
-	return inbox.PhoneStatus{PhoneState: inbox.PhoneState{Push: inbox.PushUnknown}}
+	return inbox.PhoneStatus{Push: inbox.PushUnknown}
 }
 
 // pushWorks is the push state of a phone without a problem.

@@ -169,7 +169,7 @@ func scan(w *bubble.World, b *harness.Backend, changes ...func(*skald.ClientConf
 			p.messages <- m
 		}
 	}
-	config := skald.ClientConfig{Config: skald.Config{Store: &skald.MemoryStore{}, Dial: p.network.options(), OnEvent: onEvent}}
+	config := skald.ClientConfig{Store: &skald.MemoryStore{}, Dial: p.network.options(), OnEvent: onEvent}
 	for _, change := range changes {
 		change(&config)
 	}

@@ -62,7 +62,7 @@ func (r benchRelay) start(b *testing.B, store skald.Store, newRunner func(skald.
 			noteDeclared()
 		}
 	}
-	run := newRunner(skald.AgentConfig{Config: skald.Config{Store: store, Dial: r.dial, OnEvent: onEvent}, URL: r.url})
+	run := newRunner(skald.AgentConfig{Store: store, Dial: r.dial, OnEvent: onEvent, URL: r.url})
 	ctx, cancel := context.WithCancel(b.Context())
 	var running sync.WaitGroup
 	running.Go(func() { _ = run(ctx) })
@@ -86,7 +86,7 @@ func (r benchRelay) pairMany(b *testing.B, count int) computer {
 	memory := &skald.MemoryStore{}
 	agent, stop := r.startAgent(b, memory)
 	for range count {
-		phone := must(skald.NewClient(skald.ClientConfig{Config: skald.Config{Store: &skald.MemoryStore{}, Dial: r.dial}}))
+		phone := must(skald.NewClient(skald.ClientConfig{Store: &skald.MemoryStore{}, Dial: r.dial}))
 		if err := phone.Pair(b.Context(), must(agent.StartPairing(b.Context(), 0)).QR); err != nil {
 			b.Fatal(err)
 		}

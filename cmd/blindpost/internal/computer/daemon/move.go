@@ -94,7 +94,7 @@ func Forget(ctx context.Context, p statefile.Place) error {
 				state.Peers[i].Status = skald.StatusRevoked
 			}
 		}
-		*conf = statefile.Config{Settings: statefile.Settings{Computer: conf.Computer}}
+		*conf = statefile.Config{Computer: conf.Computer}
 		return store.Save(state)
 	})
 }

@@ -40,14 +40,15 @@ func shortHash(text string) string { return fmt.Sprintf("%.8x", sha256.Sum256([]
 
 // markerName returns the beginning of the names of the files that a key matches.
 func markerName(k agents.Key) string {
-	name := markerPrefix
+	var name strings.Builder
+	name.WriteString(markerPrefix)
 	for _, part := range []string{k.Session, k.Agent, k.Call} {
 		if part == "" {
 			break
 		}
-		name += shortHash(part) + "-"
+		name.WriteString(shortHash(part) + "-")
 	}
-	return name
+	return name.String()
 }
 
 // create fails if the file exists.

@@ -55,7 +55,7 @@ func TestOnlyTheStackOfTheRelayIsDeployed(t *testing.T) {
 	for relay, want := range map[string]bool{own: true, strings.Replace(own, "abc", "other", 1): false} {
 		var out strings.Builder
 		env := cli.Env{Stdout: &out, Stderr: io.Discard, Environ: []string{"HOME=" + t.TempDir()}}
-		in := introducer{Options: Options{Env: env}, settings: statefile.Settings{Relay: relay}}
+		in := introducer{Env: env, settings: statefile.Settings{Relay: relay}}
 		attempted, err := in.admitAtOwnRelay(t.Context(), []*host{{id: "skald/1"}, {id: "skald/2"}})
 		ran := strings.Contains(out.String(), "ran aws deploy --region=eu-west-1 --admit=skald/1,skald/2\n")
 		if err != nil || attempted != want || ran != want {

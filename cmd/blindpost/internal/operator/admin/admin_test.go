@@ -10,7 +10,6 @@ import (
 	"testing"
 	"time"
 
-	"blindpost/cmd/blindpost/internal/cli"
 	"blindpost/shared/relay/admin"
 	"blindpost/shared/standalone"
 )
@@ -141,7 +140,7 @@ func TestOverviewIsDescribed(t *testing.T) {
 
 func TestTablesOfQuotaAndTrail(t *testing.T) {
 	var out bytes.Buffer
-	call := adminCall{Env: cli.Env{Stdout: &out}}
+	call := adminCall{Stdout: &out}
 	if err := printQuotas(call, admin.Quotas{ID: "skald/a", Use: []admin.Use{{Name: "members", Used: 2}, {Name: "stored-bytes", Used: 9, Limit: 2048}}}); err != nil {
 		t.Fatal(err)
 	}

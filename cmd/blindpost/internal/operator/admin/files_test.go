@@ -9,7 +9,6 @@ import (
 	"strings"
 	"testing"
 
-	"blindpost/cmd/blindpost/internal/cli"
 	"blindpost/shared/relay/admin/socket"
 	"blindpost/shared/standalone"
 )
@@ -23,7 +22,7 @@ func checkRestoreEdgeCases(t *testing.T, backup string) {
 		}
 	}
 	restore := func(folder string) error {
-		return adminRestore(t.Context(), adminCall{Env: cli.Env{Stdout: io.Discard, Stderr: io.Discard}, file: backup, folder: folder})
+		return adminRestore(t.Context(), adminCall{Stdout: io.Discard, Stderr: io.Discard, file: backup, folder: folder})
 	}
 
 	// Root restores into a folder whose owner has left a link there.

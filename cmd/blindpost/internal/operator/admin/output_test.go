@@ -5,7 +5,6 @@ import (
 	"testing"
 	"time"
 
-	"blindpost/cmd/blindpost/internal/cli"
 	"blindpost/shared/relay/admin"
 )
 
@@ -21,7 +20,7 @@ func TestListAndShowTellOfTheComputerItself(t *testing.T) {
 	unwatchedBoat := admin.Group{ID: "aelos/c"}
 
 	var out strings.Builder
-	call := adminCall{Env: cli.Env{Stdout: &out}}
+	call := adminCall{Stdout: &out}
 	must(t, printGroups(call, []admin.Group{device, watchedBoat, unwatchedBoat}))
 	must(t, printGroup(call, device))
 	for _, want := range []string{

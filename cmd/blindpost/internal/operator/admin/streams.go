@@ -34,7 +34,7 @@ func backupToStdout(ctx context.Context, call adminCall) error {
 	if _, _, isTerminal := terminal.Size(call.Stdout); isTerminal {
 		return errors.New("standard output must not be a terminal: redirect it to a file, and give `docker compose exec` the flag -T")
 	}
-	s := streamResult{copyResult: copyResult{File: standardStream}}
+	s := streamResult{File: standardStream}
 	var err error
 	s.Bytes, s.SHA256, err = call.client.BackupTo(ctx, call.Stdout, func(f *os.File) (err error) {
 		s.Items, err = bolt.VerifyFile(f)

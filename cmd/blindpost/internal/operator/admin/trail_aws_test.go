@@ -9,7 +9,6 @@ import (
 	"testing"
 	"time"
 
-	"blindpost/cmd/blindpost/internal/cli"
 	"blindpost/shared/relay/admin"
 )
 
@@ -25,7 +24,7 @@ func TestSearchOfAStackSaysWhatMayBeMissing(t *testing.T) {
 		{true, time.Time{}, "Nothing is known of the time before", "reached back to 2030-05-01 12:00:00 UTC", "Nothing has happened"},
 	} {
 		var out, notes bytes.Buffer
-		call := adminCall{Env: cli.Env{Stdout: &out, Stderr: &notes}}
+		call := adminCall{Stdout: &out, Stderr: &notes}
 		must(t, reportSearch(call, trail, trailPeers{}, c.timedOut, c.updated))
 		if !strings.Contains(out.String(), c.out) || !strings.Contains(notes.String(), c.note) || strings.Contains(out.String()+notes.String(), c.without) {
 			t.Errorf("reportSearch printed %q with the notes %q, want %+v", &out, &notes, c)
@@ -55,7 +54,7 @@ func TestSearchOfAStackIsCompleteOnlySinceAnUpdate(t *testing.T) {
 	} {
 		trail := admin.Trail{ID: skaldID("3fa9c2d1"), Since: since, Entries: c.entries}
 		var out, notes bytes.Buffer
-		call := adminCall{Env: cli.Env{Stdout: &out, Stderr: &notes}}
+		call := adminCall{Stdout: &out, Stderr: &notes}
 		must(t, reportSearch(call, trail, trailPeers{}, false, updated))
 		if strings.Contains(out.String(), "Nothing has happened") || strings.Contains(notes.String(), "was updated") != c.want.Equal(updated) {
 			t.Errorf("with %d entries reportSearch printed %q and the notes %q, want a result since %v", len(c.entries), &out, &notes, c.want)
@@ -75,7 +74,7 @@ func TestSearchOfAStackNamesAnUnknownPeer(t *testing.T) {
 	trail := admin.Trail{ID: skaldID("3fa9c2d1"), Since: time.Date(2030, 5, 1, 12, 0, 0, 0, time.UTC)}
 	for _, timedOut := range []bool{false, true} {
 		var out, notes bytes.Buffer
-		call := adminCall{Env: cli.Env{Stdout: &out, Stderr: &notes}, stack: "Blindpost", request: admin.Request{ID: "3fa9", Peer: "Ann's phone"}}
+		call := adminCall{Stdout: &out, Stderr: &notes, stack: "Blindpost", request: admin.Request{ID: "3fa9", Peer: "Ann's phone"}}
 		must(t, reportSearch(call, trail, trailPeers{isPeerUnknown: true}, timedOut, time.Time{}))
 		const show = "`blindpost admin show 3fa9 --aws Blindpost`"
 		if got := out.String(); !strings.Contains(got, "is unknown") || !strings.Contains(got, show) || strings.Contains(got, "Nothing") {

@@ -8,7 +8,6 @@ import (
 	"testing"
 	"time"
 
-	"blindpost/cmd/blindpost/internal/cli"
 	"blindpost/shared/push/webpush"
 	"blindpost/shared/standalone"
 	"blindpost/shared/table/mem"
@@ -43,7 +42,7 @@ func TestTheVAPIDKeyIsCarried(t *testing.T) {
 		must(err)
 		must(os.WriteFile(backup, b.Bytes(), 0o600))
 	})
-	must(adminRestore(t.Context(), adminCall{Env: cli.Env{Stdout: io.Discard, Stderr: io.Discard}, file: backup, folder: restored}))
+	must(adminRestore(t.Context(), adminCall{Stdout: io.Discard, Stderr: io.Discard, file: backup, folder: restored}))
 
 	table := mem.New(time.Now)
 	_, err := standalone.Move{DataDir: first, Other: table, Now: time.Now, Progress: func(string, int, int) {}}.Out(t.Context())

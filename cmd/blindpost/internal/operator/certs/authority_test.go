@@ -72,7 +72,7 @@ func newMockAuthority(t *testing.T, b mockBehaviour) *mockAuthority {
 	b.life = cmp.Or(b.life, 90*day)
 	return &mockAuthority{
 		t: t, url: fmt.Sprintf("https://127.0.0.1:1/%d", mockAuthorities.Add(1)),
-		mockBehaviour: b, mockRecords: mockRecords{failures: map[string][]time.Time{}},
+		mockBehaviour: b, failures: map[string][]time.Time{},
 	}
 }
 

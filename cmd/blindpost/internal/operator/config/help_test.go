@@ -20,7 +20,7 @@ func TestHelp(t *testing.T) {
 			t.Fatalf("Parse = %v, want flag.ErrHelp", err)
 		}
 		helps[args[0] == "--help-all"] = out.String()
-		for _, line := range strings.Split(out.String(), "\n") {
+		for line := range strings.SplitSeq(out.String(), "\n") {
 			if len(line) > 100 {
 				t.Errorf("a line of the help has %d columns, want at most 100: %s", len(line), line)
 			}

@@ -88,7 +88,7 @@ func newAppleRelay(t *testing.T) *appleRelay {
 	}
 	t.Cleanup(apple.Close)
 	apple.Install(iPhone)
-	r := &appleRelay{pushRelay: pushRelay{t: t, folder: t.TempDir()}, apple: apple, knownKey: known, other: other}
+	r := &appleRelay{t: t, folder: t.TempDir(), apple: apple, knownKey: known, other: other}
 	r.setKeyID(apple.KeyID)
 	return r
 }

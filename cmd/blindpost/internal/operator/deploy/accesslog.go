@@ -95,7 +95,7 @@ func (e *changeError) onlyInStages() bool {
 func (t *target) rollBackWithoutStage(ctx context.Context) error {
 	skipping := *t
 	skipping.skipStuck = true
-	return skipping.rollBack(ctx, &deployed{Stack: types.Stack{StackId: &t.name, StackStatus: types.StackStatusUpdateRollbackFailed}})
+	return skipping.rollBack(ctx, &deployed{StackId: &t.name, StackStatus: types.StackStatusUpdateRollbackFailed})
 }
 
 // loggingRoleRefusal returns AWS's reason if a change has failed only because of the region's logging role.

@@ -114,7 +114,7 @@ func TestSkipStuckNeverSkipsTheStack(t *testing.T) {
 	for _, failed := range []string{"UPDATE_FAILED", "DELETE_FAILED"} {
 		place := stackAfter(t, mockEvent{"Table", failed, "it is in use"}, mockEvent{itself, failed, validationFailure})
 		place.skipStuck = true
-		got, err := place.toSkip(t.Context(), &deployed{Stack: types.Stack{StackId: aws.String("id")}}, types.ResourceStatus(failed))
+		got, err := place.toSkip(t.Context(), &deployed{StackId: aws.String("id")}, types.ResourceStatus(failed))
 		if err != nil || !slices.Equal(got, []string{"Table"}) {
 			t.Errorf("toSkip after %s = %q, %v, want only the table", failed, got, err)
 		}

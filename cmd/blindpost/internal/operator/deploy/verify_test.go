@@ -54,7 +54,7 @@ func verifyIn(ctx context.Context, account refusingAccount) (string, error) {
 	config := aws.Config{Region: "eu-central-1", Credentials: aws.AnonymousCredentials{}, HTTPClient: account}
 	session := &Session{signedIn: signedIn{awsstack.Account{Config: config}}}
 	var screen strings.Builder
-	err := request{Options: Options{Session: session}}.runVerify(ctx, cli.Env{Stdout: &screen})
+	err := request{Session: session}.runVerify(ctx, cli.Env{Stdout: &screen})
 	return screen.String(), err
 }
 

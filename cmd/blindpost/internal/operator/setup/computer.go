@@ -131,9 +131,11 @@ func (p localPlan) changes() (changes []string) {
 }
 
 func (s *setup) planLocalRelay(ctx context.Context) (localPlan, error) {
-	plan := localPlan{file: localrelay.SettingsFile(s.env)}
-	plan.Program = s.self
-	plan.Build = cli.BuildInfo().String()
+	plan := localPlan{
+		file:    localrelay.SettingsFile(s.env),
+		Program: s.self,
+		Build:   cli.BuildInfo().String(),
+	}
 	err := checkServicePaths(s.self, plan.file, s.env.Variable("HOME"))
 	if err != nil {
 		return plan, err

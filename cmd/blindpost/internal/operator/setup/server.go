@@ -60,13 +60,14 @@ func (s *setup) guideToServer(ctx context.Context) (relay, error) {
 
 // serverCommand is one line, because sudo would take the later lines of a paste for its password.
 func serverCommand(settingsFile string) string {
-	write := `printf '%s\n'`
+	var write strings.Builder
+	write.WriteString(`printf '%s\n'`)
 	for line := range strings.Lines(settingsFile) {
-		write += " " + shellquote.Word(strings.TrimSuffix(line, "\n"))
+		write.WriteString(" " + shellquote.Word(strings.TrimSuffix(line, "\n")))
 	}
 	return strings.Join([]string{
 		`sudo sh -c 'if command -v dpkg >/dev/null; then dpkg -i blindpost_*.deb; else rpm -U --replacepkgs blindpost-*.rpm; fi'`,
-		write + " | sudo install --backup=numbered -m 644 /dev/stdin /etc/blindpost/blindpost.yaml",
+		write.String() + " | sudo install --backup=numbered -m 644 /dev/stdin /etc/blindpost/blindpost.yaml",
 		"sudo systemctl enable blindpost",
 		"sudo systemctl restart blindpost",
 	}, " && ")

@@ -37,8 +37,8 @@ func (a *agentChat) showCard(ctx context.Context, key skald.PublicKey) {
 		terminal.Capital(a.who(key)), f, a.number(key))
 	go func() {
 		answer, err := inbox.Of(a.inbox).Ask(asking, inbox.Request{
-			Card:    card.Card{Type: card.Approval, Tool: "Confirm pairing", Title: "Does your computer show these digits? " + f.String()},
-			Options: inbox.Options{Phones: []inbox.Key{key}, ConnectTimeout: skald.Freshness},
+			Card:   card.Card{Type: card.Approval, Tool: "Confirm pairing", Title: "Does your computer show these digits? " + f.String()},
+			Phones: []inbox.Key{key}, ConnectTimeout: skald.Freshness,
 		})
 		select {
 		case a.tasks <- func() { a.cardAnswered(ctx, asking, key, answer.Yes, err) }:

@@ -39,7 +39,7 @@ func (h *fixture) pairApp(agent *harness.Process, platform string) (a *app, show
 	if err != nil {
 		t.Fatal(err)
 	}
-	a.client, err = skald.NewClient(skald.ClientConfig{Config: skald.Config{
+	a.client, err = skald.NewClient(skald.ClientConfig{
 		Store: store, Dial: skald.DialOptions{TLSConfig: h.tls()}, DisableAcks: true,
 		OnEvent: func(_ context.Context, e skald.Event) {
 			switch e := e.(type) {
@@ -52,7 +52,7 @@ func (h *fixture) pairApp(agent *harness.Process, platform string) (a *app, show
 				}
 			}
 		},
-	}})
+	})
 	if err == nil {
 		err = a.client.Pair(t.Context(), qr)
 	}

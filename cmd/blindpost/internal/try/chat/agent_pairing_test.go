@@ -24,12 +24,13 @@ func newPairingFixture(t *testing.T, clients int) *pairingFixture {
 	for i := range clients {
 		key := skald.PublicKey{byte(i + 1)}
 		k.clients = append(k.clients, key)
-		state.Peers = append(state.Peers, skald.PeerState{Peer: skald.Peer{
-			Key: key, Exchange: skald.ExchangeKey{byte(i + 1)}, Status: skald.StatusPending}})
+		state.Peers = append(state.Peers, skald.PeerState{
+			Key: key, Exchange: skald.ExchangeKey{byte(i + 1)}, Status: skald.StatusPending,
+		})
 	}
 	var err error
 	k.agent, err = skald.NewAgent(skald.AgentConfig{
-		URL: "wss://relay.test", Config: skald.Config{Store: skald.NewMemoryStore(state)},
+		URL: "wss://relay.test", Store: skald.NewMemoryStore(state),
 	})
 	if err != nil {
 		t.Fatal(err)

@@ -32,7 +32,7 @@ type hostileFixture struct {
 func newHostileFixture(t *testing.T, seed uint64) *hostileFixture {
 	marker := fmt.Sprintf("secret-%d", seed)
 	h := &hostileFixture{
-		fixture:  fixture{t: t, dir: t.TempDir()},
+		t: t, dir: t.TempDir(),
 		rng:      rand.New(rand.NewPCG(seed, 3)),
 		attacker: hostile.New(seed, marker),
 		marker:   marker,

@@ -31,12 +31,10 @@ func newDemoPhone(name string, r *demoRelay, dial skald.DialOptions) (*demoPhone
 	p := &demoPhone{name: name, token: "push-token-of-" + name, events: driver.NewEvents(), net: n}
 	dial.DialContext = n.dial
 	p.client, err = skald.NewClient(skald.ClientConfig{
-		Config: skald.Config{
-			Store:   &skald.MemoryStore{},
-			OnEvent: p.events.Take,
-			Dial:    dial,
-			Backoff: demoBackoff,
-		},
+		Store:       &skald.MemoryStore{},
+		OnEvent:     p.events.Take,
+		Dial:        dial,
+		Backoff:     demoBackoff,
 		Platform:    skald.PlatformAndroid,
 		DeviceToken: p.token,
 	})

@@ -16,13 +16,11 @@ func (d *skaldDemo) pairAna(ctx context.Context) error {
 	d.agentEvents = driver.NewEvents()
 	var err error
 	d.agent, err = skald.NewAgent(skald.AgentConfig{
-		Config: skald.Config{
-			Store:   &skald.MemoryStore{},
-			OnEvent: d.agentEvents.Take,
-			Dial:    d.dial,
-			Backoff: demoBackoff,
-		},
-		URL: d.relay.url(skald.DefaultPath),
+		Store:   &skald.MemoryStore{},
+		OnEvent: d.agentEvents.Take,
+		Dial:    d.dial,
+		Backoff: demoBackoff,
+		URL:     d.relay.url(skald.DefaultPath),
 	})
 	if err != nil {
 		return d.check(err, "the agent is created")
@@ -97,7 +95,7 @@ func (d *skaldDemo) openWindow(ctx context.Context, draw bool) (skald.PairingQR,
 // wrongToken tries a code with another token.
 func (d *skaldDemo) wrongToken(ctx context.Context, code skald.PairingQR) error {
 	unknown, err := skald.NewClient(skald.ClientConfig{
-		Config: skald.Config{Store: &skald.MemoryStore{}, Dial: d.dial},
+		Store: &skald.MemoryStore{}, Dial: d.dial,
 	})
 	if err != nil {
 		return err

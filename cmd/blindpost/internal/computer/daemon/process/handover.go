@@ -61,7 +61,7 @@ func (s *server) remainingWork() *ipc.HandedOver {
 		if w.OnlyIfMissing {
 			action = ipc.AlarmAction{Ensure: &w.CheckIn}
 		}
-		work.CheckIns = append(work.CheckIns, &ipc.AlarmsCall{Alarms: &action, Delivery: ipc.Delivery{Phones: s.names(w.Phones)}})
+		work.CheckIns = append(work.CheckIns, &ipc.AlarmsCall{Alarms: &action, Phones: s.names(w.Phones)})
 	}
 	s.outboxMu.Lock()
 	defer s.outboxMu.Unlock()

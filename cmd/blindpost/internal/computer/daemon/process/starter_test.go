@@ -27,7 +27,7 @@ func startedServer(t *testing.T, spawned string) *server {
 	s.interactive = s.ctx
 	s.routes = newRoutes(ipc.Network{})
 	s.config.Settings = statefile.Settings{Relay: "ws://" + port.Reserve(t)}
-	phone := skald.PeerState{Peer: skald.Peer{Key: skald.PublicKey{1}, Exchange: skald.ExchangeKey{9}, Status: skald.StatusAuthorized}}
+	phone := skald.PeerState{Key: skald.PublicKey{1}, Exchange: skald.ExchangeKey{9}, Status: skald.StatusAuthorized}
 	s.store = &unlockedStore{}
 	check(t, s.store.Save(skald.State{Role: skald.RoleAgent, Seed: [32]byte{1}, Peers: []skald.PeerState{phone}}))
 	check(t, s.connectAtStart())
