@@ -29,9 +29,8 @@ await test("start", async (t) => {
   await first.close();
   service.mute(); // notifications on the screen would only slow the browser down
   const before = service.bodies.length;
-  for (let done = 0; done < unread; done += 8) {
-    await Promise.all(Array.from({ length: Math.min(8, unread - done) }, async (_, i) => assert.equal(await laptop.run("notify", `Job ${done + i} done`).status(), 0)));
-  }
+  // One at a time, because notifications that wait together share a message and its push.
+  for (let job = 0; job < unread; job++) assert.equal(await laptop.run("notify", `Job ${job} done`).status(), 0);
   laptop.run("ask", "Deploy?");
   await until(() => service.bodies.length - before, (pushes) => pushes > unread);
 
