@@ -65,7 +65,7 @@ func compareQueueing(b *testing.B, n inbox.Notification, phones int, isConnected
 // BenchmarkQueueSources compares a full outbox of 1,000 sources with one of a single source. Each new notification evicts
 // one of low priority, so the outbox weighs its sources each time.
 func BenchmarkQueueSources(b *testing.B) {
-	const measured = 100
+	const measured = 90 // together they weigh less than a single one of low priority
 	var took [2]time.Duration
 	for b.Loop() {
 		var outboxes [2]*inbox.Service
@@ -84,7 +84,7 @@ func BenchmarkQueueSources(b *testing.B) {
 		}
 		for range measured {
 			for k, s := range outboxes {
-				took[k] += timeQueue(b, s, inbox.Notification{Source: "0", Title: "Motion at the gate"})
+				took[k] += timeQueue(b, s, inbox.Notification{Source: "0", Title: "Motion at the gate", Priority: inbox.PriorityHigh})
 			}
 		}
 		stops[0]()
