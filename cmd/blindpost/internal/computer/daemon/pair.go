@@ -26,6 +26,9 @@ type PairRequest struct {
 	Allow func(ipc.Pairing) (allow, byPerson bool)
 	// ChooseReplaced, if set, returns the name of the phone that the new one replaces, or "".
 	ChooseReplaced func(phone Paired, others []statefile.Phone) string
+	// ShowWaiting is called if that choice has to wait for the new phone's confirmation. It comes after the choice was sent,
+	// so that a Ctrl-C from then on undoes the pairing.
+	ShowWaiting func()
 	// Replaces is set if the user has made that choice already.
 	Replaces *statefile.Phone
 }
@@ -93,6 +96,9 @@ func (c Client) pair(ctx context.Context, req PairRequest, chosen *pairChoices) 
 		}
 		if ctx.Err() == nil {
 			_ = conn.send(v) // if the connection has ended, the next read says why
+			if v.Replace != "" && phone.Unconfirmed {
+				req.ShowWaiting()
+			}
 		}
 	}
 }
