@@ -26,8 +26,8 @@ type PairRequest struct {
 	Allow func(ipc.Pairing) (allow, byPerson bool)
 	// ChooseReplaced, if set, returns the name of the phone that the new one replaces, or "".
 	ChooseReplaced func(phone Paired, others []statefile.Phone) string
-	// ShowWaiting is called if that choice has to wait for the new phone's confirmation. It comes after the choice was sent,
-	// so that a Ctrl-C from then on undoes the pairing.
+	// ShowWaiting must be set with ChooseReplaced. It is called if the choice has to wait for the new phone's confirmation,
+	// and only after it was sent, so that a Ctrl-C from then on undoes the pairing.
 	ShowWaiting func()
 	// Replaces is set if the user has made that choice already.
 	Replaces *statefile.Phone
