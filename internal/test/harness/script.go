@@ -103,6 +103,8 @@ var scriptCommands = map[string]struct {
 	"await":    {2, (*world).await},
 	"type":     {1, (*world).enter},
 	"signal":   {2, (*world).signal},
+	"pause":    {1, (*world).pause},
+	"resume":   {1, (*world).resume},
 	"ends":     {2, (*world).ends},
 	"computer": {1, (*world).computer},
 	"crash":    {0, (*world).crash},

@@ -15,7 +15,6 @@ import (
 	"net/http/httputil"
 	"net/url"
 	"sync/atomic"
-	"syscall"
 	"testing"
 	"time"
 
@@ -149,8 +148,7 @@ func TestStatusDoesNotCallAHungProcessStopped(t *testing.T) {
 	if pid == 0 {
 		t.Fatal("no background process runs after the pairing")
 	}
-	_ = syscall.Kill(pid, syscall.SIGSTOP)
-	defer syscall.Kill(pid, syscall.SIGCONT)
+	harness.Pause(t, pid)
 	c.start("status", "--timeout=1s").Ends(1).Says("Background process +unknown")
 }
 

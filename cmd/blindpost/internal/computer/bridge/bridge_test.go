@@ -235,6 +235,7 @@ func TestNoSuccessWithoutTheRelay(t *testing.T) {
 		{connectTime, errors.New("the relay cannot be reached"), 503, "cannot be reached"},
 		{sendTime, errors.New("not sent in time"), 429, "limit reached"},
 		{sendTime, fmt.Errorf("no confirmation; %w", ipc.ErrUnknown), 504, "may still arrive"},
+		{sendTime, inbox.MarkUnknown(daemon.ErrUnresponsive), 503, "does not answer"}, // it hangs after it has taken the call
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			b := newBench(1)

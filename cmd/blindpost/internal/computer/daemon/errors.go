@@ -13,18 +13,23 @@ var ErrNotRunning = errors.New("no background process is running")
 // ErrUnresponsive says that the background process has not taken a call in time, or has not ended it after its deadline.
 var ErrUnresponsive = errors.New("the background process does not answer")
 
-// ErrNotTaken accompanies ErrUnknown if the call only waits in the socket of the background process. It is lost if
-// that process is ended.
-var ErrNotTaken = errors.New("the background process has not taken the call")
+// errNotTaken accompanies [ipc.ErrUnknown] if the call only waits in the socket of the background process.
+var errNotTaken = errors.New("the background process has not taken the call")
 
 var errUnexpectedReply = errors.New("the background process returned an unexpected reply")
 
-// notTaken makes an error match [ErrNotTaken], and leaves its text alone.
+// notTaken makes an error match [errNotTaken], and leaves its text alone.
 type notTaken struct{ error }
 
 func (e notTaken) Unwrap() error { return e.error }
 
-func (notTaken) Is(target error) bool { return target == ErrNotTaken }
+func (notTaken) Is(target error) bool { return target == errNotTaken }
+
+// IsUnderWay reports whether a call has failed although its message may be on its way. That is not so if the background
+// process hangs, even after it has taken the call: its owner is advised to end it, which loses the call.
+func IsUnderWay(err error) bool {
+	return errors.Is(err, ipc.ErrUnknown) && !errors.Is(err, errNotTaken) && !errors.Is(err, ErrUnresponsive)
+}
 
 // invalid is an [ipc.ErrInvalid] with its own words.
 type invalid string

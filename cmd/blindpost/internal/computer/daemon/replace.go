@@ -167,8 +167,7 @@ func (c Client) resumeWork(ctx context.Context, work *ipc.HandedOver) (failed er
 	c.outboxDir = work.OutboxDir
 	for _, checkIn := range work.CheckIns {
 		checkIn.CallHeader = ipc.Within(resumedCheckInTimeout)
-		_, err := c.do(ctx, checkIn)
-		if keepsTrying := errors.Is(err, ipc.ErrUnknown) && !errors.Is(err, ErrNotTaken); !keepsTrying {
+		if _, err := c.do(ctx, checkIn); !IsUnderWay(err) {
 			failed = errors.Join(failed, err)
 		}
 	}
