@@ -19,7 +19,7 @@
 //	type NAME [LINE]                    give it a line of input, or without one the end of its input
 //	signal NAME INT|TERM|KILL           send it a signal
 //	ends NAME STATUS                    wait for its end; its output becomes stdout and stderr
-//	pause PID                           stop any process, and wait until it has stopped
+//	pause PID                           suspend any process with SIGSTOP; see [Pause]
 //	resume PID                          let it continue, as the end of the script does
 //	computer NAME                       go on at another computer; the first is called desk
 //	upgrade                             in the compatibility check, replace the release by today's binary

@@ -8,12 +8,20 @@ import (
 	"testing"
 )
 
-// Pause stops a process until the test ends, and returns when it has stopped. On Linux that can be long after the
-// signal: while the thread that gets it waits for the disk or a processor, the other threads go on serving.
+// Pause suspends a process until the test ends. On Linux it waits for the signal to take effect: while the thread that
+// gets it waits for the disk or a processor, the other threads go on serving.
 func Pause(t testing.TB, pid int) {
 	t.Helper()
+	// The shell's input also ends if the test binary dies, so no process stays suspended for ever.
+	resumer := exec.Command("sh", "-c", fmt.Sprintf("trap '' INT TERM; read -r _; kill -CONT %d", pid)) //nolint:gosec // a number
+	input, err := resumer.StdinPipe()
+	check(t, err)
+	check(t, resumer.Start())
+	t.Cleanup(func() {
+		_ = input.Close()
+		_ = resumer.Wait() // the process may have ended
+	})
 	check(t, kill("STOP", pid))
-	t.Cleanup(func() { _ = kill("CONT", pid) }) // it may have ended
 	Eventually(t, "the process to stop", func() bool {
 		status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
 		return err != nil || strings.Contains(string(status), "State:\tT") // only Linux has the file

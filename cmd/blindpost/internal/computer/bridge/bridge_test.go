@@ -236,6 +236,7 @@ func TestNoSuccessWithoutTheRelay(t *testing.T) {
 		{sendTime, errors.New("not sent in time"), 429, "limit reached"},
 		{sendTime, fmt.Errorf("no confirmation; %w", ipc.ErrUnknown), 504, "may still arrive"},
 		{sendTime, inbox.MarkUnknown(daemon.ErrUnresponsive), 503, "does not answer"}, // it hangs after it has taken the call
+		{sendTime, &ipc.Failure{Text: "it has ended", Again: true, Unknown: true}, 503, "has ended"},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			b := newBench(1)

@@ -25,9 +25,12 @@ func (e notTaken) Unwrap() error { return e.error }
 
 func (notTaken) Is(target error) bool { return target == errNotTaken }
 
-// IsUnderWay reports whether a call has failed although its message may be on its way. That is not so if the background
-// process hangs, even after it has taken the call: its owner is advised to end it, which loses the call.
+// IsUnderWay reports whether the message of a failed call is still in the care of the background process or the relay.
+// A process that has ended does not count. Nor does one that hangs, because its owner is advised to end it.
 func IsUnderWay(err error) bool {
+	if f, ok := errors.AsType[*ipc.Failure](err); ok && f.Again {
+		return false
+	}
 	return errors.Is(err, ipc.ErrUnknown) && !errors.Is(err, errNotTaken) && !errors.Is(err, ErrUnresponsive)
 }
 
