@@ -199,6 +199,8 @@ func TestWhenAFatalEndFailsWaitConnected(t *testing.T) {
 				replaced := make(chan struct{})
 				waited := make(chan error, 1)
 				agent = r.agent(t, func(c *AgentConfig) {
+					// A ping is due just as the relay closes. Without a buffer, the pong and the reply to the close block each other.
+					c.Dial.DialContext = bufferedDial(c.Dial.DialContext)
 					c.OnEvent = func(ctx context.Context, e Event) {
 						_, isFirst := e.(Connected)
 						_, isFinal := e.(Disconnected)
