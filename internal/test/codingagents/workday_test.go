@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"blindpost/internal/app/card"
 	"blindpost/internal/app/inbox"
 )
 
@@ -147,18 +148,17 @@ func TestCodexJustLeft(t *testing.T) {
 		c.step("patches and MCP calls show at the terminal at once, and the phone can answer them")
 		k := term.start(c.model.task(patch("first", "second"), c.codexLab("refused"), c.codexLab("called")))
 		term.shows(codexDialog)
-		for range 2 { // Codex chooses the order
+		answerPatch := func(response card.Response) (file string) { // Codex chooses the order
 			r := p.card("apply_patch: ")
-			response := no("not that one")
-			if strings.Contains(r.Body, "second") {
-				response = yes
-			}
 			p.answer(r, response, inbox.Taken)
 			p.withdrawn(r)
+			return strings.TrimPrefix(r.Card.Title, "apply_patch: ")
 		}
-		c.ran("second")
-		c.notRun("first")
+		c.ran(answerPatch(yes))
+		// Codex passes a reason to the model at once, and the model's next call could overtake a patch that still waits.
+		rejected := answerPatch(no("not that one"))
 		term.shows("Allow the lab MCP server")
+		c.notRun(rejected)
 		p.answer(p.card("mcp__lab__touch", "refused"), no(""), inbox.Taken)
 		r := p.card("mcp__lab__touch", "called")
 
