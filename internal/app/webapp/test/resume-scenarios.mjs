@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { setTimeout as pause } from "node:timers/promises";
 import { computer, paired, pairScripted, startRelay } from "./app-rig.mjs";
 import { network } from "./network.mjs";
-import { until } from "./rig.mjs";
+import { storedRecords, until } from "./rig.mjs";
 import { notify, shownTitles } from "./worker-rig.mjs";
 
 const PRODUCTION = "Deploy to production?";
@@ -221,9 +221,17 @@ export async function resumeAfterWithdrawal(t, stage) {
     await read(tab, PRODUCTION);
   }
 
+  // The last request is still in the mailbox, and passes for an open one until the computer's list has followed it.
+  const [{ seen }] = await storedRecords(tab.page);
+  net.throttle(24); // so that the two arrive apart
+  net.set("up");
+  await tab.page.evaluate(() => dispatchEvent(new Event("online")));
+  await until(() => storedRecords(tab.page), ([record]) => record.seen !== seen && record.announced.length === 1);
+  await tab.shows("#count", "1 waiting");
+  net.throttle(Infinity);
+
   // These rings do not count again.
   await lock(phone, tab);
-  net.set("up");
   await tab.page.bringToFront();
   await tab.ready(".yes");
   await tab.page.reload();
