@@ -10,6 +10,7 @@ import (
 	"github.com/coder/websocket"
 
 	"blindpost/internal/wire/textframes"
+	"blindpost/internal/wire/wsread"
 )
 
 // readLimit is the largest message in bytes. Blindpost can be set to frames of 1 MiB, which are a
@@ -80,7 +81,7 @@ func (l *Line) Send(ctx context.Context, all ...Message) error {
 // Receive returns the next message. An error means that the connection has ended, as it does at a
 // message of more than 2 MiB.
 func (l *Line) Receive(ctx context.Context) (Message, error) {
-	kind, data, err := l.ws.Read(ctx)
+	kind, data, err := wsread.Next(ctx, l.ws)
 	switch {
 	case err != nil:
 		return Message{}, fmt.Errorf("failed to receive: %w", err)

@@ -13,6 +13,7 @@ import (
 	"blindpost/internal/wire/closenotice"
 	"blindpost/internal/wire/gatewayerror"
 	"blindpost/internal/wire/textframes"
+	"blindpost/internal/wire/wsread"
 	"blindpost/shared/base/backoff"
 )
 
@@ -164,7 +165,7 @@ func (c *Conn) handle(a arrival) {
 
 func (c *Conn) read(take func(arrival)) {
 	for {
-		kind, data, err := c.ws.Read(context.Background())
+		kind, data, err := wsread.Next(context.Background(), c.ws)
 		if errors.Is(err, websocket.ErrMessageTooBig) {
 			take(arrival{err: &Fault{Err: fmt.Errorf("a frame of more than %d bytes", readLimit)}})
 			_ = c.ws.CloseNow()

@@ -58,15 +58,18 @@ func (c halfBroken) Write(b []byte) (int, error) {
 	case c.failed <- struct{}{}:
 	default:
 	}
-	return 0, syscall.EPIPE
+	return 0, &net.OpError{Op: "write", Err: syscall.EPIPE}
 }
 
 // An agent that missed the reason would connect again, and displace its successor.
 func TestAFailedWriteDoesNotHideTheCloseFrame(t *testing.T) {
-	for name, write := range map[string]func(context.Context, testAgent, PublicKey){
-		"a ping":            func(context.Context, testAgent, PublicKey) {}, // it becomes due by itself
-		"a list of clients": func(ctx context.Context, a testAgent, key PublicKey) { _ = a.Revoke(ctx, key) },
-		"a message":         func(ctx context.Context, a testAgent, key PublicKey) { _ = a.Send(ctx, key, note(t, "x"), true) },
+	for name, write := range map[string]func(context.Context, testAgent, PublicKey, *fakePeer){
+		"a ping":            func(context.Context, testAgent, PublicKey, *fakePeer) {}, // it becomes due by itself
+		"a pong":            func(ctx context.Context, _ testAgent, _ PublicKey, p *fakePeer) { _ = p.ws.Ping(ctx) },
+		"a list of clients": func(ctx context.Context, a testAgent, key PublicKey, _ *fakePeer) { _ = a.Revoke(ctx, key) },
+		"a message": func(ctx context.Context, a testAgent, key PublicKey, _ *fakePeer) {
+			_ = a.Send(ctx, key, note(t, "x"), true)
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -83,7 +86,7 @@ func TestAFailedWriteDoesNotHideTheCloseFrame(t *testing.T) {
 				agent.rest()
 				peer := r.peer(agent.Identity().PublicKey())
 				isBroken.Store(true)
-				go write(t.Context(), agent, client.Identity().PublicKey())
+				go write(t.Context(), agent, client.Identity().PublicKey(), peer)
 				<-failed
 				time.Sleep(writeGrace / 2)
 				_ = peer.ws.Close(4001, "replaced")
