@@ -33,12 +33,32 @@ type hostQueue struct {
 // errResend says that net/http has found it safe to send a request again.
 var errResend = errors.New("the server did not process the request")
 
+// streamError has the fields of net/http's internal error for a reset stream, so [errors.As] converts that into it.
+type streamError struct {
+	StreamID uint32
+	Code     uint32
+	Cause    error
+}
+
+func (streamError) Error() string { return "the stream was reset" }
+
+// mayExceedLimit reports whether a stream was reset with PROTOCOL_ERROR. net/http can open a stream just after it has
+// acknowledged a lower limit, and RFC 9113, 5.1.2, lets the server answer with that code instead of REFUSED_STREAM.
+func mayExceedLimit(err error) bool {
+	const protocolError = 1
+	reset, ok := errors.AsType[streamError](err)
+	return ok && reset.Code == protocolError
+}
+
 // RoundTrip resends requests itself, because a retry inside net/http would bypass the queue.
 func (t *streamQueue) RoundTrip(r *http.Request) (*http.Response, error) {
 	body := r.Body
+	forgives := r.GetBody != nil // only once, because the code has other causes too
 	for try := 0; ; try++ {
 		res, err := t.send(r, body)
-		if !errors.Is(err, errResend) {
+		if forgives && mayExceedLimit(err) {
+			forgives = false
+		} else if !errors.Is(err, errResend) {
 			return res, err
 		}
 		if try > 0 {
