@@ -42,18 +42,19 @@ type streamError struct {
 
 func (streamError) Error() string { return "the stream was reset" }
 
-// mayExceedLimit reports whether a stream was reset with PROTOCOL_ERROR. net/http can open a stream just after it has
-// acknowledged a lower limit, and RFC 9113, 5.1.2, lets the server answer with that code instead of REFUSED_STREAM.
+// mayExceedLimit reports whether the server has reset a stream with PROTOCOL_ERROR. net/http can open a stream just after
+// it has acknowledged a lower limit, and RFC 9113, 5.1.2, lets the server answer with that code instead of REFUSED_STREAM.
 func mayExceedLimit(err error) bool {
 	const protocolError = 1
 	reset, ok := errors.AsType[streamError](err)
-	return ok && reset.Code == protocolError
+	// net/http uses the same code for a malformed response, whose push may have rung. Only the text tells them apart.
+	return ok && reset.Code == protocolError && reset.Cause != nil && reset.Cause.Error() == "received from peer"
 }
 
 // RoundTrip resends requests itself, because a retry inside net/http would bypass the queue.
 func (t *streamQueue) RoundTrip(r *http.Request) (*http.Response, error) {
 	body := r.Body
-	forgives := r.GetBody != nil // only once, because the code has other causes too
+	forgives := r.GetBody != nil // only once, because PROTOCOL_ERROR has other causes too
 	for try := 0; ; try++ {
 		res, err := t.send(r, body)
 		if forgives && mayExceedLimit(err) {
