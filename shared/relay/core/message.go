@@ -47,6 +47,6 @@ const (
 	TooLarge Result = "too_large"
 	// Stale: the sender has already sent to this recipient from a newer connection; the frame would
 	// arrive out of order and is dropped. The mailbox also gives this result to a live message that a redelivery of
-	// its envelope could put out of order.
+	// its envelope could put out of order, and to an agent's numbered message from any replaced connection.
 	Stale Result = "stale_sender"
 )

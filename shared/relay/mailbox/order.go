@@ -20,6 +20,8 @@ type Order struct {
 	Stream uint64
 	// ID is at least 1. After is the id of the predecessor, 0 if the sender knows its result.
 	ID, After uint64
+	// OnlyIfCurrent refuses the message once its connection has been replaced, even if no later one has overtaken it.
+	OnlyIfCurrent bool
 	// Charge takes the message from the sender's rate budget; Send returns its error. It is called
 	// at most once, and neither for a duplicate nor for a message that is out of order.
 	Charge func() error

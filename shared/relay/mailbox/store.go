@@ -19,6 +19,7 @@ import (
 // the message is stored. The numbers are those of the relay's guarantees in docs/relay/guarantees.md.
 var storeSteps = [...]func(*acceptor, context.Context, recipient, *Message) (decision, error){
 	(*acceptor).checkOrder,       // 2: a message follows its predecessor, and a duplicate is not stored again
+	(*acceptor).requireCurrent,   // 4: a replaced connection cannot spoil a message of its successor
 	(*acceptor).fenceIfRefusable, // 4: no older connection can store what the cap or a quota refuses
 	(*acceptor).findEarlierRun,   // 1: a redelivered frame goes on where its first run has stopped
 	(*acceptor).enforceCap,       // 3: the cap is exact
@@ -159,6 +160,21 @@ func (ac *acceptor) checkOrder(_ context.Context, m recipient, msg *Message) (de
 		return decision{}, ErrOutOfOrder
 	}
 	return decision{}, msg.Order.charge()
+}
+
+// requireCurrent refuses a message with Order.OnlyIfCurrent whose connection has been replaced.
+//
+// Two copies of an agent's state take turns. The displaced one sends before it has read its close frame, with a higher
+// counter than its successor is about to use. If we stored that message, the phone would drop the successor's.
+//
+// The append needs no condition for this. If the sender's item names the connection after the frame has arrived, the
+// message was sealed before any successor had joined. The step follows checkOrder, so that a duplicate is still
+// dispatched.
+func (ac *acceptor) requireCurrent(_ context.Context, _ recipient, msg *Message) (decision, error) {
+	if msg.Order != nil && msg.Order.OnlyIfCurrent && msg.senderItem.Epoch > msg.Sender.Epoch {
+		return refusedAs(core.Stale), nil
+	}
+	return decision{}, nil
 }
 
 // fenceIfRefusable raises the fence before the cap or a quota may refuse a numbered message.
