@@ -14,6 +14,8 @@ import (
 	"strings"
 	"testing"
 
+	"golang.org/x/sync/errgroup"
+
 	"blindpost/internal/test/harness"
 )
 
@@ -29,6 +31,8 @@ var (
 // burst fills a mailbox of the default size.
 const burst = 200
 
+const scenariosAtOnce = 5
+
 const allIsWell = "Everything works"
 
 func TestMain(m *testing.M) {
@@ -43,41 +47,45 @@ func TestDeployment(t *testing.T) {
 		t.Fatal("-python, -cdk, -aws, -node-path and -blindpost are required: run make test-deploy")
 	}
 	e := startEmulator(t)
+	// The longest scenarios begin first, so that none runs alone at the end. t.Parallel would choose its own order.
+	var running errgroup.Group
+	running.SetLimit(scenariosAtOnce)
 	for _, scenario := range []struct {
 		name, region string
 		run          func(*testing.T, *emulator)
 	}{
 		{"CDK", "us-east-1", withCDK},
-		{"README", "eu-south-1", byReadme},
+		{"private", "ap-northeast-1", staysPrivate},
 		{"team", teamRegion, asTeam},
-		{"clients", clientsRegion, withOtherClients},
-		{"domain", domainRegion, withDomain},
-		{"large", "ap-southeast-3", grown},
+		{"own-app", "ca-west-1", inOwnApp},
+		{"upgrade-log-command", "eu-south-2", upgradeLoggingByCommand},
 		{"upgrade-open", "ap-southeast-1", upgradeOpen},
 		{"upgrade-private", "ap-south-2", upgradePrivate},
+		{"clients", clientsRegion, withOtherClients},
 		{"upgrade-log-CDK", "il-central-1", upgradeLoggingByCDK},
-		{"upgrade-log-command", "eu-south-2", upgradeLoggingByCommand},
-		{"own-app", "ca-west-1", inOwnApp},
-		{"public", "ap-southeast-2", public},
-		{"private", "ap-northeast-1", staysPrivate},
-		{"setup", "eu-north-1", withSetup},
-		{"stuck", "us-west-2", stuckStack},
-		{"undelivered", "eu-west-1", undelivered},
-		{"brake", "eu-central-1", brake},
-		{"route", "eu-west-2", brokenRoute},
-		{"refusals", "us-east-2", refusals},
-		{"recovery", "ca-central-1", recovery},
-		{"move", "us-west-1", moveFromServer},
-		{"degraded", "ap-south-1", degraded},
-		{"trail", "ap-northeast-2", deliveryLog},
 		{"CLI", "ap-northeast-3", withAWSCLI},
+		{"domain", domainRegion, withDomain},
+		{"route", "eu-west-2", brokenRoute},
+		{"public", "ap-southeast-2", public},
+		{"large", "ap-southeast-3", grown},
+		{"recovery", "ca-central-1", recovery},
+		{"brake", "eu-central-1", brake},
+		{"refusals", "us-east-2", refusals},
+		{"degraded", "ap-south-1", degraded},
+		{"setup", "eu-north-1", withSetup},
+		{"README", "eu-south-1", byReadme},
+		{"undelivered", "eu-west-1", undelivered},
+		{"stuck", "us-west-2", stuckStack},
+		{"trail", "ap-northeast-2", deliveryLog},
+		{"move", "us-west-1", moveFromServer},
 		{"region", "mx-central-1", withoutHTTPAPIs},
 	} {
-		t.Run(scenario.name, func(t *testing.T) {
-			t.Parallel()
-			scenario.run(t, e.in(scenario.region))
+		running.Go(func() error {
+			t.Run(scenario.name, func(t *testing.T) { scenario.run(t, e.in(scenario.region)) })
+			return nil
 		})
 	}
+	must(t, running.Wait())
 }
 
 // object is a JSON object.
