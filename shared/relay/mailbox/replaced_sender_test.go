@@ -80,3 +80,22 @@ func TestWhatAnAgentStoredBeforeItsReplacementIsDispatched(t *testing.T) {
 		relaytest.WantReceived(t, phone, "done")
 	})
 }
+
+// The phone was told that the mailbox is full, so the copy on its old connection must not be stored once there is room.
+func TestLateCopyOfAMessageRefusedForTheCap(t *testing.T) {
+	s := relaytest.Begin(t, func(o *relay.Options) { o.Limits.MailboxCap = 1 })
+	agent, phone := s.BothOnline()
+	s.Disconnect(agent)
+	s.SendStored(phone, 0, "first")
+	old := s.ConnectAcking(1)
+	phone = s.ConnectAcking(1)
+	s.Frame(phone, rawpeer.Marshal(numbered(0, 7, "no room")), false)
+	results := phone.Got[len(phone.Got)-1].GetResults().GetResults()
+	if len(results) != 1 || results[0].GetAnswer().GetError().GetCode() != "queue_full" {
+		t.Fatalf("the results are %v; want queue_full", results)
+	}
+	agent = s.ConnectAs(0)
+	s.ConfirmAll(agent)
+	s.Frame(old, rawpeer.Marshal(numbered(0, 7, "no room")), false)
+	relaytest.WantReceived(t, agent, "first")
+}
