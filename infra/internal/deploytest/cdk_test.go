@@ -188,6 +188,7 @@ func toolEnvironment(t *testing.T, home string) []string {
 		"HOME=" + home, "PATH=" + os.Getenv("PATH"), "XDG_CACHE_HOME=" + cache, "GOPROXY=off",
 		"CDK_DISABLE_CLI_TELEMETRY=true", "CDK_DISABLE_VERSION_CHECK=true",
 		"AWS_SDK_JS_NODE_VERSION_SUPPORT_WARNING_DISABLED=true",
+		"GOGC=400", // the go commands of each synthesis then take less CPU
 	}
 	for _, name := range []string{"GOCACHE", "GOMODCACHE", "GOFLAGS", "GOTOOLCHAIN", "CGO_ENABLED"} {
 		value, err := exec.Command("go", "env", name).Output()
