@@ -61,7 +61,11 @@ func (p *pipeHandler) Frame(ctx context.Context, e gateway.FrameEvent) (gateway.
 	if err := p.s.Pipe(ctx, e.Conn, side); err != nil {
 		return gateway.FrameResult{}, err
 	}
-	return gateway.FrameResult{}, p.s.Pipe(ctx, e.Conn, side) // a repeated call changes nothing
+	// A repeated call changes nothing. The other side may have ended the pipe by now, which is no failure of the handler.
+	if err := p.s.Pipe(ctx, e.Conn, side); !errors.Is(err, gateway.ErrGone) {
+		return gateway.FrameResult{}, err
+	}
+	return gateway.FrameResult{}, nil
 }
 
 func (p *pipeHandler) Disconnect(_ context.Context, e gateway.DisconnectEvent) error {
