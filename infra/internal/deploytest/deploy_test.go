@@ -47,41 +47,46 @@ func TestDeployment(t *testing.T) {
 		t.Fatal("-python, -cdk, -aws, -node-path and -blindpost are required: run make test-deploy")
 	}
 	e := startEmulator(t)
-	// The longest scenarios begin first, so that none runs alone at the end. t.Parallel would choose its own order.
+	// The longest scenarios begin first, so that none runs alone at the end. Those that mostly compile and synthesize alternate
+	// with those that mostly wait for the emulator, which uses only one core. t.Parallel would choose its own order.
 	var running errgroup.Group
 	running.SetLimit(scenariosAtOnce)
 	for _, scenario := range []struct {
 		name, region string
 		run          func(*testing.T, *emulator)
 	}{
-		{"CDK", "us-east-1", withCDK},
-		{"private", "ap-northeast-1", staysPrivate},
 		{"team", teamRegion, asTeam},
-		{"own-app", "ca-west-1", inOwnApp},
-		{"upgrade-log-command", "eu-south-2", upgradeLoggingByCommand},
-		{"upgrade-open", "ap-southeast-1", upgradeOpen},
-		{"upgrade-private", "ap-south-2", upgradePrivate},
-		{"clients", clientsRegion, withOtherClients},
-		{"upgrade-log-CDK", "il-central-1", upgradeLoggingByCDK},
-		{"CLI", "ap-northeast-3", withAWSCLI},
-		{"domain", domainRegion, withDomain},
+		{"CDK", "us-east-1", withCDK},
 		{"route", "eu-west-2", brokenRoute},
+		{"private", "ap-northeast-1", staysPrivate},
+		{"CLI", "ap-northeast-3", withAWSCLI},
+		{"upgrade-open", "ap-southeast-1", upgradeOpen},
+		{"recovery", "ca-central-1", recovery},
+		{"clients", clientsRegion, withOtherClients},
+		{"setup", "eu-north-1", withSetup},
+		{"upgrade-private", "ap-south-2", upgradePrivate},
+		{"brake", "eu-central-1", brake},
+		{"own-app", "ca-west-1", inOwnApp},
+		{"refusals", "us-east-2", refusals},
+		{"upgrade-log-command", "eu-south-2", upgradeLoggingByCommand},
+		{"degraded", "ap-south-1", degraded},
+		{"upgrade-log-CDK", "il-central-1", upgradeLoggingByCDK},
+		{"undelivered", "eu-west-1", undelivered},
+		{"domain", domainRegion, withDomain},
+		{"stuck", "us-west-2", stuckStack},
+		{"README", "eu-south-1", byReadme},
+		{"trail", "ap-northeast-2", deliveryLog},
 		{"public", "ap-southeast-2", public},
 		{"large", "ap-southeast-3", grown},
-		{"recovery", "ca-central-1", recovery},
-		{"brake", "eu-central-1", brake},
-		{"refusals", "us-east-2", refusals},
-		{"degraded", "ap-south-1", degraded},
-		{"setup", "eu-north-1", withSetup},
-		{"README", "eu-south-1", byReadme},
-		{"undelivered", "eu-west-1", undelivered},
-		{"stuck", "us-west-2", stuckStack},
-		{"trail", "ap-northeast-2", deliveryLog},
 		{"move", "us-west-1", moveFromServer},
 		{"region", "mx-central-1", withoutHTTPAPIs},
 	} {
 		running.Go(func() error {
-			t.Run(scenario.name, func(t *testing.T) { scenario.run(t, e.in(scenario.region)) })
+			t.Run(scenario.name, func(t *testing.T) {
+				region := e.in(scenario.region)
+				t.Cleanup(func() { region.deleteFunctions(t) })
+				scenario.run(t, region)
+			})
 			return nil
 		})
 	}

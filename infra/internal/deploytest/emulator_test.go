@@ -3,6 +3,7 @@
 package deploytest
 
 import (
+	"context"
 	"io"
 	"log"
 	"net/http"
@@ -17,6 +18,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/credentials"
 	"github.com/aws/aws-sdk-go-v2/service/cloudformation"
+	"github.com/aws/aws-sdk-go-v2/service/lambda"
 	"github.com/aws/aws-sdk-go-v2/service/sqs"
 	sqstypes "github.com/aws/aws-sdk-go-v2/service/sqs/types"
 
@@ -91,6 +93,25 @@ func (e *emulator) in(region string) *emulator {
 	regional := *e
 	regional.config.Region = region
 	return &regional
+}
+
+// deleteFunctions deletes the region's functions and their event sources. The emulator would go on polling for them and
+// running their schedules, which slows down all later scenarios.
+func (e *emulator) deleteFunctions(t *testing.T) {
+	ctx := context.Background() // that of the test ends before its cleanup
+	client := lambda.NewFromConfig(e.config)
+	sources, err := client.ListEventSourceMappings(ctx, &lambda.ListEventSourceMappingsInput{})
+	must(t, err)
+	for _, source := range sources.EventSourceMappings {
+		_, err := client.DeleteEventSourceMapping(ctx, &lambda.DeleteEventSourceMappingInput{UUID: source.UUID})
+		must(t, err)
+	}
+	functions, err := client.ListFunctions(ctx, &lambda.ListFunctionsInput{})
+	must(t, err)
+	for _, function := range functions.Functions {
+		_, err := client.DeleteFunction(ctx, &lambda.DeleteFunctionInput{FunctionName: function.FunctionName})
+		must(t, err)
+	}
 }
 
 // clientEnvironment has nothing of the developer's AWS configuration, and names no endpoint.
