@@ -58,14 +58,7 @@ func (p *pipeHandler) Frame(ctx context.Context, e gateway.FrameEvent) (gateway.
 		}()
 		return gateway.FrameResult{}, nil
 	}
-	if err := p.s.Pipe(ctx, e.Conn, side); err != nil {
-		return gateway.FrameResult{}, err
-	}
-	// A repeated call changes nothing. The other side may have ended the pipe by now, which is no failure of the handler.
-	if err := p.s.Pipe(ctx, e.Conn, side); !errors.Is(err, gateway.ErrGone) {
-		return gateway.FrameResult{}, err
-	}
-	return gateway.FrameResult{}, nil
+	return gateway.FrameResult{}, p.s.Pipe(ctx, e.Conn, side)
 }
 
 func (p *pipeHandler) Disconnect(_ context.Context, e gateway.DisconnectEvent) error {
@@ -183,6 +176,24 @@ func TestPipePassesBytesBothWays(t *testing.T) {
 		if p.o.bytes != 12 {
 			p.Errorf("the observer counted %d bytes, want 12", p.o.bytes)
 		}
+	})
+}
+
+// A repeated call of Pipe changes nothing, whether the side still waits or is joined.
+func TestPipeRepeated(t *testing.T) {
+	withPipeRig(t, func(p *pipeRig) {
+		repeat := func(id gateway.Conn, self, peer string) {
+			if err := p.s.Pipe(t.Context(), id, gateway.Side{Group: "g", ID: "1", Self: self, Peer: peer}); err != nil {
+				p.Errorf("a repeated Pipe for %s = %v, want nil", self, err)
+			}
+		}
+		a := p.side("g 1 a b")
+		repeat("c1", "a", "b")
+		b := p.side("g 1 b a")
+		repeat("c1", "a", "b")
+		repeat("c2", "b", "a")
+		a.sendAside(binaryMsg("still joined"))
+		b.want(ws.OpBinary, "still joined")
 	})
 }
 
