@@ -6,7 +6,7 @@ FUNCTIONS := connect message disconnect sweeper
 functions: ## build the four Lambda functions into bin/functions
 	@for f in $(FUNCTIONS); do \
 	  GOOS=linux GOARCH=arm64 CGO_ENABLED=0 $(GO) build -tags lambda.norpc -trimpath -buildvcs=false \
-	    -ldflags '-s -w' -o bin/functions/$$f/bootstrap ./functions/$$f || exit 1; \
+	    -ldflags '-s -w -buildid=' -o bin/functions/$$f/bootstrap ./functions/$$f || exit 1; \
 	done
 
 local-lambda:
