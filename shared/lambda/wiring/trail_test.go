@@ -56,7 +56,7 @@ func TestDeliveryLogIsReadFromTheFunctionsLogs(t *testing.T) {
 		agent := h.agent(agentKey)
 		h.pair(agent, phoneKey)
 		agent.message(phoneKey, "hello", false)
-		time.Sleep(time.Second)
+		synctest.Sleep(time.Second) // it also waits for the second push, which is due at that instant
 		h.client(phoneKey, agentKey.Namespace()).wantMessage(agentKey, "hello")
 		synctest.Wait()
 
