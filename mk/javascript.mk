@@ -69,7 +69,7 @@ test-rings: build bin/old/5df036dc ## test in Chromium that requests ring in dif
 	./.ci/loopback node --test-reporter=spec internal/app/webapp/test/rings.mjs
 
 .PHONY: test-worker
-test-worker: build bin/old/5df036dc bin/old/b1686414 bin/old/153931de bin/old/9b1701eb bin/old/e392357e bin/old/5acc4096 bin/old/12b724b7 bin/old/cb404129 bin/old/61bbdbeb bin/old/5d91d07e bin/old/470b99a0 bin/old/6be14f35 bin/old/a1d43b90 bin/old/73c00dfd bin/old/5b178a58 bin/old/b02bfc74 bin/old/48c403a6 ## test the service worker with floods, offline starts, lost keys, upgrades and round trips; needs the same as test-rings, and Linux
+test-worker: build bin/old/5df036dc bin/old/b1686414 bin/old/153931de bin/old/9b1701eb bin/old/e392357e bin/old/5acc4096 bin/old/12b724b7 bin/old/cb404129 bin/old/61bbdbeb bin/old/5d91d07e bin/old/470b99a0 bin/old/6be14f35 bin/old/a1d43b90 bin/old/73c00dfd bin/old/5b178a58 bin/old/b02bfc74 bin/old/48c403a6 bin/old/5ca2067f ## test the service worker with floods, offline starts, lost keys, upgrades and round trips; needs the same as test-rings, and Linux
 	./.ci/node chromium firefox-esr
 	./.ci/loopback node --test-reporter=spec internal/app/webapp/test/worker.mjs
 

@@ -11,16 +11,7 @@ import (
 
 // ordered are the breaks of the newest release's user docs that this version makes on purpose. A release empties the
 // table. No row excuses a loss of stored data.
-var ordered = orderedBreaks{
-	{what: "status of notify --lines in an outage", step: "`notify --lines --queue=false`"},
-	{what: "a file of standard output in the report of run", step: "`>build.log 2>&1`"},
-	{what: "the sequence ID message in a path", step: "`/TOPIC?sid=message`"},
-	{what: "two stages of a CDK app with one stack-name", step: "`stack-name`"},
-	{what: "aws verify with quota rules that the functions ignore", step: "`members=0`"},
-	{what: "the output of a failed admin --json", step: "`admin --json`"},
-	{what: "a label in the form of a whole id", step: "form of a whole id"},
-	{what: "MAIL in compose.yaml", step: "`ACME_EMAIL`"},
-}
+var ordered = orderedBreaks{}
 
 type orderedBreaks []struct {
 	// what is the check's report, or its beginning up to a colon, such as "skald.Config.Store", "default of mailbox-cap"

@@ -37,6 +37,7 @@ var releases = []release{
 	{"5b178a58", "v0.16.0"},
 	{"b02bfc74", "v0.17.0"},
 	{"48c403a6", "v0.18.0"},
+	{"5ca2067f", "v0.19.0"},
 }
 
 // release is a commit, and the heading of its section in the changelog.

@@ -61,6 +61,7 @@ const SLOW_STORIES = {
     "a record of 5b178a58 opens whole, with a picture and a repeating alarm": (t, stage) => fillOldRecord("5b178a58", t, stage),
     "a record of b02bfc74 opens whole, with a picture and a repeating alarm": (t, stage) => fillOldRecord("b02bfc74", t, stage),
     "a record of 48c403a6 opens whole, with a picture and a repeating alarm": (t, stage) => fillOldRecord("48c403a6", t, stage),
+    "a record of 5ca2067f opens whole, with a picture and a repeating alarm": (t, stage) => fillOldRecord("5ca2067f", t, stage),
   },
 };
 
