@@ -200,7 +200,7 @@ linters:
       # Tests, the benchmark, and the suites and mocks that tests share. The harness and the local stack are checked in full.
       - path: &tests "_test\\.go$|^internal/bench/|^internal/test/history/(rig/|[^/]+$)|\
           ^internal/test/(aelos|agentknock|bench|bubble|chaos|contract|engine|mutants|reach|relaytest|rig|skald|suite)/|\
-          ^internal/test/(emulator/(apigwtest|attesttest|localaws|pushtest|sqstest)|util/(meter|tcpproxy|testlog|wire))/"
+          ^internal/test/(emulator/(apigwtest|attesttest|localaws|pushtest|sqstest)|util/(meter|tcpproxy|wire))/"
         linters: [bodyclose, durationcheck, errcheck, errorlint, gosec]
       - path: *tests
         linters: [revive]

@@ -4,10 +4,10 @@ name: Checks
 on:
   workflow_call:
     inputs:
-      steps:
-        description: The argument of .ci/run, which is gate or --all.
-        type: string
-        required: true
+      all:
+        description: Run all steps, and not only the gate.
+        type: boolean
+        default: false
 
 permissions:
   contents: read
@@ -15,7 +15,7 @@ permissions:
 jobs:
   run:
     runs-on: ubuntu-latest
-    timeout-minutes: ${{ inputs.steps == 'gate' && 120 || 300 }}
+    timeout-minutes: ${{ inputs.all && 360 || 120 }}
     container:
       # This is Debian with a C compiler, git, and the cargo that builds the emulator of DynamoDB.
       image: rust:1-bookworm
@@ -45,7 +45,4 @@ jobs:
           # Debian's Python and Java are too old. Only these programs are linked, so that no other one hides Debian's.
           micromamba create -q -y -p /opt/languages -c conda-forge "python=$(cat .python-version)" openjdk=25 maven
           ln -s /opt/languages/bin/python3 /opt/languages/bin/java /opt/languages/bin/javac /opt/languages/bin/mvn /usr/local/bin
-      - run: .ci/run "$STEPS"
-        env:
-          STEPS: ${{ inputs.steps }}
-          AWS_EC2_METADATA_DISABLED: "true"
+      - run: .ci/run ${{ inputs.all && '--all' || '' }}

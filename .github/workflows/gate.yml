@@ -11,5 +11,3 @@ permissions:
 jobs:
   checks:
     uses: ./.github/workflows/checks.yml
-    with:
-      steps: gate

@@ -12,7 +12,7 @@ jobs:
   checks:
     uses: ./.github/workflows/checks.yml
     with:
-      steps: --all
+      all: true
 
   # People build with the Go that they have. This is no step of .ci/run, which has no time for a second compilation.
   newest-go:
@@ -27,8 +27,6 @@ jobs:
           go-version: stable
           cache: false
       - run: make check
-        env:
-          AWS_EC2_METADATA_DISABLED: "true"
 
   # This is no step of .ci/run, because it needs Go's vulnerability database, which changes without a commit.
   # It checks the Go of the toolchain line, and so fails when that line needs renewing.

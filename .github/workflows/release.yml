@@ -12,7 +12,7 @@ jobs:
   checks:
     uses: ./.github/workflows/checks.yml
     with:
-      steps: --all
+      all: true
 
   release:
     needs: checks

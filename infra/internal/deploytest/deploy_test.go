@@ -8,6 +8,7 @@ import (
 	"encoding/json"
 	"flag"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -22,9 +23,10 @@ import (
 var (
 	python    = flag.String("python", "", "a Python that has ministack")
 	cdk       = flag.String("cdk", "", "the CDK's command")
-	awsCLI    = flag.String("aws", "", "the AWS CLI")
+	awsCLI    = flag.String("aws", "", "the AWS CLI, which the part readme does not need")
 	nodePath  = flag.String("node-path", "", "a node_modules with the SDK that Lambda's runtime gives the CDK's custom resource")
-	blindpost = flag.String("blindpost", "", "the binary of an unpacked release archive")
+	blindpost = flag.String("blindpost", "", "the binary of an unpacked release archive; the part readme takes any build")
+	part      = flag.String("part", "", "the part of the scenarios to run")
 	screens   = flag.Bool("screens", false, "log what each command has printed")
 )
 
@@ -42,45 +44,61 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-func TestDeployment(t *testing.T) {
-	if *python == "" || *cdk == "" || *awsCLI == "" || *nodePath == "" || *blindpost == "" {
-		t.Fatal("-python, -cdk, -aws, -node-path and -blindpost are required: run make test-deploy")
-	}
-	e := startEmulator(t)
-	// The longest scenarios begin first, so that none runs alone at the end. Those that mostly compile and synthesize alternate
-	// with those that mostly wait for the emulator, which uses only one core. t.Parallel would choose its own order.
-	var running errgroup.Group
-	running.SetLimit(scenariosAtOnce)
-	for _, scenario := range []struct {
-		name, region string
-		run          func(*testing.T, *emulator)
-	}{
+// scenario is one user's way through the manual, in a region of its own.
+type scenario struct {
+	name, region string
+	run          func(*testing.T, *emulator)
+}
+
+// parts run one at a time, each with a new emulator. mk/deploy.mk lists them too, and each is a step of .ci/run.
+// The longest scenarios of a part come first, so that none runs alone at the end.
+var parts = map[string][]scenario{
+	"readme": {
+		{"README", "eu-south-1", byReadme},
+	},
+	"cdk": {
 		{"team", teamRegion, asTeam},
 		{"CDK", "us-east-1", withCDK},
-		{"route", "eu-west-2", brokenRoute},
 		{"private", "ap-northeast-1", staysPrivate},
-		{"CLI", "ap-northeast-3", withAWSCLI},
-		{"upgrade-open", "ap-southeast-1", upgradeOpen},
-		{"recovery", "ca-central-1", recovery},
 		{"clients", clientsRegion, withOtherClients},
-		{"setup", "eu-north-1", withSetup},
-		{"upgrade-private", "ap-south-2", upgradePrivate},
-		{"brake", "eu-central-1", brake},
 		{"own-app", "ca-west-1", inOwnApp},
-		{"refusals", "us-east-2", refusals},
-		{"upgrade-log-command", "eu-south-2", upgradeLoggingByCommand},
-		{"degraded", "ap-south-1", degraded},
-		{"upgrade-log-CDK", "il-central-1", upgradeLoggingByCDK},
-		{"undelivered", "eu-west-1", undelivered},
 		{"domain", domainRegion, withDomain},
-		{"stuck", "us-west-2", stuckStack},
-		{"README", "eu-south-1", byReadme},
-		{"trail", "ap-northeast-2", deliveryLog},
 		{"public", "ap-southeast-2", public},
 		{"large", "ap-southeast-3", grown},
+	},
+	"command": {
+		{"route", "eu-west-2", brokenRoute},
+		{"CLI", "ap-northeast-3", withAWSCLI},
+		{"recovery", "ca-central-1", recovery},
+		{"setup", "eu-north-1", withSetup},
+		{"brake", "eu-central-1", brake},
+		{"refusals", "us-east-2", refusals},
+		{"degraded", "ap-south-1", degraded},
+		{"undelivered", "eu-west-1", undelivered},
+		{"stuck", "us-west-2", stuckStack},
+		{"trail", "ap-northeast-2", deliveryLog},
 		{"move", "us-west-1", moveFromServer},
 		{"region", "mx-central-1", withoutHTTPAPIs},
-	} {
+	},
+	"upgrades": {
+		{"upgrade-open", "ap-southeast-1", upgradeOpen},
+		{"upgrade-private", "ap-south-2", upgradePrivate},
+		{"upgrade-log-command", "eu-south-2", upgradeLoggingByCommand},
+		{"upgrade-log-CDK", "il-central-1", upgradeLoggingByCDK},
+	},
+}
+
+func TestDeployment(t *testing.T) {
+	if *python == "" || *cdk == "" || *nodePath == "" || *blindpost == "" {
+		t.Fatal("-python, -cdk, -node-path and -blindpost are required: run make test-deploy")
+	}
+	if parts[*part] == nil {
+		t.Fatalf("the part is %q, but must be one of %v", *part, slices.Sorted(maps.Keys(parts)))
+	}
+	e := startEmulator(t)
+	var running errgroup.Group // t.Parallel would choose its own order
+	running.SetLimit(scenariosAtOnce)
+	for _, scenario := range parts[*part] {
 		running.Go(func() error {
 			t.Run(scenario.name, func(t *testing.T) {
 				region := e.in(scenario.region)

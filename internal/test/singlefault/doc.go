@@ -15,7 +15,7 @@
 // a sender at its rate limit, a queue that lags, and a crowd whose disconnects are lost.
 //
 // CI's gate runs the tests whose names contain DefaultStack, these included. The step faults-aws tests a stack whose
-// invocations share no process, and one with jobs-queue and frame-function. The step front runs the scenarios of
+// invocations share no process, and one with jobs-queue and frame-function. The step faults-front runs the scenarios of
 // singlefault_test.go behind the real binary front, as the stack configures it, and those of front_test.go with peers
 // that do not acknowledge. It also counts the ClientPaired frames that each connection of an agent reads
 // (notices_test.go).

@@ -3,7 +3,6 @@
 package singlefault
 
 import (
-	"hash/crc32"
 	"slices"
 	"sync/atomic"
 	"testing"
@@ -11,7 +10,6 @@ import (
 	"time"
 
 	"blindpost/internal/test/emulator/inprocess"
-	"blindpost/internal/test/util/seeds"
 )
 
 // scenario sets up its peers, calls begin on the injector, and then acts and checks the results.
@@ -91,9 +89,6 @@ func testScenario(t *testing.T, o inprocess.Options, s scenario) (reached int) {
 	for _, p := range points {
 		for _, f := range s.faultsAt(p) {
 			i := injection{p, f}
-			if !isChosen(s, i) {
-				continue
-			}
 			t.Run(i.String(), func(t *testing.T) {
 				if reaches(t, o, s, i) {
 					reached++
@@ -108,14 +103,6 @@ func testScenario(t *testing.T, o inprocess.Options, s scenario) (reached int) {
 		t.Error("the scenario varies too much between runs")
 	}
 	return reached
-}
-
-// isChosen reports whether a run is in the part that QUARTER, from 1 to 4, selects. Without it, all runs are.
-// The name decides, because the order of a scenario's calls can vary.
-func isChosen(s scenario, i injection) bool {
-	quarter := seeds.Env("QUARTER", 0)
-	hash := crc32.ChecksumIEEE([]byte(s.name + "/" + i.String()))
-	return quarter == 0 || uint64(hash%4) == quarter%4
 }
 
 func queuesFrame(o inprocess.Options, p point) bool {

@@ -1,3 +1,0 @@
-package invalid
-
-var _ = missing
