@@ -1,5 +1,5 @@
-# Real time and real processes: the race detector, faults, floods and fuzzing.
-.PHONY: race chaos chaos-short fuzz
+# Real time and real processes: the race detector, repeated tests, faults, floods and fuzzing.
+.PHONY: race soak chaos chaos-short fuzz
 
 # Tests of the commands start their own binary, also as a background process whose output nobody reads. So every
 # process reports into a file. None sleeps before it exits, which by default takes a second.
@@ -18,6 +18,14 @@ race: ## test the relay, the commands and the libraries under the race detector;
 	@rm -rf '$(RACE_REPORTS)' && mkdir -p '$(RACE_REPORTS)'
 	$(GO) test $(UNCACHED) -race -short -timeout 25m $(RACE_PACKAGES); \
 	  status=$$?; ! cat '$(RACE_REPORTS)'/report.* 2>/dev/null && exit $$status
+
+# The commands' scripts, and the packages that run goroutines or sockets. The longest come first.
+SOAK_PACKAGES ?= ./cmd/blindpost $(RACE_core) $(addprefix ./cmd/blindpost/internal/computer/,ask backend bridge run) \
+  ./internal/test/*/scenarios $(addprefix ./shared/,client/... dialect/... gateway/... push/... relay/... table/bolt)
+SOAKTIME ?= 20m
+soak: ## repeat the concurrent tests and the commands' scripts for SOAKTIME, to find rare races; SOAK_PACKAGES selects others
+	@packages=$$($(GO) list -f '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}' $(SOAK_PACKAGES)) && \
+	  $(GO) run ./internal/test/soak -time $(SOAKTIME) -p $(PACKAGES_AT_ONCE) $$packages
 
 CHAOS ?= Faults|Floods
 chaos-short: SHORT := -short
