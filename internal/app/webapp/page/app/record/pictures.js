@@ -5,7 +5,7 @@
 /** @typedef {{type: string, data: string, width: number, height: number, original_width?: number, original_height?: number}} Picture */
 /** @typedef {{picture?: Picture, pictureKey?: string}} KeptPicture */
 
-/** The pictures of one computer's history together, in characters of base64. That is 100 of a notification's largest. */
+/** The pictures of one half of a computer's history together, in characters of base64. That is 100 of a notification's largest. */
 export const MAX_PICTURE_CHARACTERS = 6_300_000;
 
 /** @type {(value: any) => boolean} */
