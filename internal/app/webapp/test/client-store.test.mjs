@@ -83,7 +83,7 @@ test("the handled part of a backlog leaves the store when a handler waits, and o
 test("unpair empties a damaged store, and says that the computer was not told", async (t) => {
   const { newClient, store: whole } = await setUp(t);
   const state = await stateIn(whole);
-  const damages = [{ seed: "0" }, { sent: "x" }, { stream: 1 }, { relay: "" }, { unread: null }, { log: 0 }, { held: [{}] }];
+  const damages = [{ seed: "0" }, { sent: "x" }, { stream: 1 }, { relay: "" }, { unread: null }, { log: 0 }, { held: [{}] }, { recentIds: 0 }];
   const contents = damages.map((damage) => JSON.stringify({ format: 1, state: { ...state, ...damage } }));
   for (const content of ["", "null", '{"format":1,"sta', '{"format":1,"state":{}}', ...contents]) {
     const store = memoryStore(content);
