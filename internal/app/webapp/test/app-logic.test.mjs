@@ -78,3 +78,8 @@ test("a code is used only for the app's own relay", async () => {
 test("no two computers have one name", () => {
   assert.deepEqual([uniqueName(" desk\n", ["desk", "desk (2)"]), uniqueName("", [])], ["desk (3)", "Computer"]);
 });
+
+test("the longest name that a computer can have is proposed whole", () => {
+  for (const name of ["n".repeat(48), "😀".repeat(64)]) assert.equal(uniqueName(name, []), name);
+  assert.equal(uniqueName("n".repeat(65), []), "n".repeat(64));
+});

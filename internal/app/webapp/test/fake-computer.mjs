@@ -36,11 +36,12 @@ export async function stage(t, { skew = 0, record = {} } = {}) {
   });
   const vault = { load: async () => s.record, save: async (state) => void (s.writes++, s.record = structuredClone(state)), held: () => [], clear: async () => {} };
   const push = { token: "subscription", relayHas: (_key, _refusal, dead) => s.dead.push(dead) };
-  const computer = new Computer({ agent: hex(AGENT), relay: "wss://relay.invalid" }, { vault: () => vault }, push, {
+  const newComputer = () => new Computer({ agent: hex(AGENT), relay: "wss://relay.invalid" }, { vault: () => vault }, push, {
     draw: () => computer.state && computer.advance(),
     warn: (words) => s.warnings.push(words),
     outdated: () => s.urged++,
   });
+  let computer = newComputer();
   // The phone's steps run in turn, so one that is asked for now ends after all that are waiting.
   const idle = async () => {
     for (let i = 0; i < 3; i++) await turn().then(() => computer.edits.markRead([]));
@@ -51,6 +52,14 @@ export async function stage(t, { skew = 0, record = {} } = {}) {
     async connect(authOk = {}) {
       await (computer.state ? computer.wake() : computer.start());
       await s.admit(authOk);
+    },
+    /** Closes the page, and so many seconds later opens another one, which is still connecting. */
+    async reload(seconds = 0) {
+      await computer.sleep();
+      now += seconds * 1000;
+      s.computer = computer = newComputer();
+      await computer.start();
+      await idle();
     },
     async admit(authOk = {}) {
       sockets.at(-1).post(frames.challenge);

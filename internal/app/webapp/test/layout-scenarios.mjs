@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { EDIT, hook } from "./agent-hook.mjs";
-import { computer, paired } from "./app-rig.mjs";
+import { computer, paired, startRelay } from "./app-rig.mjs";
 
 const PHONE = { width: 390, height: 780 };
 
@@ -206,6 +206,24 @@ export async function longNames(t, stage) {
   await tab.inspect("long-names");
   const whole = await tab.page.$$eval(".source .name", (names) => names.filter((e) => e.scrollWidth <= e.clientWidth).map((e) => e.textContent));
   assert.deepEqual(whole.sort(), sources);
+  await tab.close();
+}
+
+export async function longComputerName(t, { phone, service }) {
+  const name = "the-build-server-of-the-platform-team-in-the-second-data-centre1";
+  const relay = await startRelay(t, "--web-push-hosts", service.host);
+  const server = computer(t, relay.url, name);
+  const pairing = await server.invite();
+  const tab = await phone.open(pairing.link);
+  await tab.ready("#pair");
+  assert.deepEqual(await tab.page.$eval("#name", ({ value, maxLength }) => [value, maxLength]), [name, name.length]);
+  await tab.pair(pairing);
+  await tab.openSettings();
+  await tab.inspect("long-computer-name-settings");
+  server.run("ask", "Deploy?");
+  await tab.openRequest("Deploy?");
+  await tab.shows(".request .from", name);
+  await tab.inspect("long-computer-name");
   await tab.close();
 }
 

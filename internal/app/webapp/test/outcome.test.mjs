@@ -3,7 +3,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { outcomeOf } from "../page/app/screens/request.js";
-import { verdictOf } from "../page/app/screens/unsent-answers.js";
 import { listed, request } from "./fake-computer.mjs";
 
 async function answered(t, answer) {
@@ -39,28 +38,3 @@ for (const digits of [undefined, "12345 67890"]) {
     assert.equal(isPending(), Boolean(digits));
   });
 }
-
-const verdictLabel = ({ computer }) => verdictOf({ computer, entry: computer.state.log[0] })?.label;
-
-for (const [outcome, whileOpen, afterEnd] of [
-  [undefined, "Sent", "Outcome unknown"],
-  ["unknown", "Outcome unknown", "Outcome unknown"],
-  ["late", "Too late", "Too late"],
-  ["refused", "Not counted", "Not counted"],
-  ["taken"], ["passed"], ["counted"],
-]) {
-  test(`the inbox's verdict on an answer that was unsent, with the ack ${outcome}`, async (t) => {
-    const { s, item, id } = await answered(t, { yes: true });
-    await s.send("inbox_state", { open: [item], acks: outcome ? [{ ref_id: id, outcome }] : [] });
-    assert.equal(verdictLabel(s), whileOpen);
-    await s.send("inbox_state", { ended: [{ id: item.id, why: "withdrawn" }] });
-    assert.equal(verdictLabel(s), afterEnd);
-  });
-}
-
-test("a second answer takes the verdict on the first out of the inbox", async (t) => {
-  const { s, item, id } = await answered(t, { yes: true });
-  await s.send("inbox_state", { open: [item], acks: [{ ref_id: id, outcome: "refused" }] });
-  await s.answer({ yes: false });
-  assert.equal(verdictLabel(s), undefined);
-});

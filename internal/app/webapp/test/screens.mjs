@@ -5,9 +5,11 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { EDIT, hook } from "./agent-hook.mjs";
 import { computer, paired, pairScripted, startPhone, startRelay, tls } from "./app-rig.mjs";
-import { diffLayout, digitsAboveRequests, largeUrgentBar, longNames, offlineBanner, rightToLeft, wideScreen, wrappedCommand } from "./layout-scenarios.mjs";
+import { diffLayout, digitsAboveRequests, largeUrgentBar, longComputerName, longNames, offlineBanner, rightToLeft, wideScreen, wrappedCommand } from "./layout-scenarios.mjs";
 import { network } from "./network.mjs";
-import { answerToEndedJob, lateAnswer, unsentAnswer } from "./outage-scenarios.mjs";
+import {
+  answerToEndedJob, lateAnswer, lateAnswerBeforeAnother, lateAnswerOfClosedApp, lateAnswerSeenOnItsScreen, lateAnswerToAbsentComputer, unsentAnswer,
+} from "./outage-scenarios.mjs";
 import { pushService } from "./push-service.mjs";
 import { doubleTap, steadyTaps, wholeTitleFirst } from "./reading-scenarios.mjs";
 import { storedRecords, until } from "./rig.mjs";
@@ -657,9 +659,14 @@ const STORIES = {
   "a source's row leads to the urgent message that it shows": buriedUrgent,
   "the inbox shows an unsent answer, also after a restart": unsentAnswer,
   "the inbox says that an unsent answer came too late": lateAnswer,
+  "a late yes has a banner although the next request was opened": lateAnswerBeforeAnother,
+  "a late yes has a banner after a restart, until it is dismissed": lateAnswerOfClosedApp,
+  "a late yes has a banner if only the computer was away": lateAnswerToAbsentComputer,
+  "a late yes whose verdict was read on its screen has no banner": lateAnswerSeenOnItsScreen,
   "an unsent answer keeps a banner if the computer has withdrawn the request and left": answerToEndedJob,
   "a source's Mark read leaves the other sources unread": sourceRead,
   "two long names that differ at the end are shown whole": longNames,
+  "the longest name of a computer is proposed and shown whole": longComputerName,
   "the digits of a pairing are above the open requests": digitsAboveRequests,
   "a dialog closes when a notification leads to another screen": dialogsClose,
   "a request that is open in the history stays open when its answer arrives": openHistoryEntry,

@@ -286,30 +286,79 @@ async function yesAfterAnAttempt(t, { phone, service }) {
   await tab.close();
 }
 
-async function suspension(t, { phone, service }) {
+/** A paired phone, and `admin`, which runs a command of the operator for its computer. */
+async function administered(t, { phone, service }, prepare) {
   const dataDir = ["--data-dir", mkdtempSync(`${work}/`)];
   const relay = await startRelay(t, "--web-push-hosts", service.host, ...dataDir);
-  const { laptop, tab } = await pairedWith(t, phone, relay, "laptop");
+  const { laptop, tab } = await pairedWith(t, phone, relay, "laptop", prepare);
   const id = await laptop.run("pair", "--print-id").says(/skald\/[0-9a-f]{64}/);
-  assert.equal(await start(t, "admin", "suspend", id, ...dataDir).status(), 0);
+  const admin = async (command) => assert.equal(await start(t, "admin", command, id, ...dataDir).status(), 0);
+  return { relay, laptop, tab, admin };
+}
+
+async function suspension(t, stage) {
+  const { laptop, tab, admin } = await administered(t, stage);
+  await admin("suspend");
   await tab.page.reload();
   await tab.shows("#unreachable", "The relay's operator has suspended “laptop”");
   await tab.inspect("suspended");
   await tab.openComputer("laptop");
   await tab.shows("#computer-status", "Suspended");
-  assert.equal(await start(t, "admin", "resume", id, ...dataDir).status(), 0);
+  await admin("resume");
   await tab.lacks("#unreachable");
   await tab.home();
   await answers(tab, laptop);
   await tab.close();
 }
 
-async function suspendedSettings(t, { phone, service }) {
-  const dataDir = ["--data-dir", mkdtempSync(`${work}/`)];
-  const relay = await startRelay(t, "--web-push-hosts", service.host, ...dataDir);
-  const { laptop, tab } = await pairedWith(t, phone, relay, "laptop");
-  const id = await laptop.run("pair", "--print-id").says(/skald\/[0-9a-f]{64}/);
-  assert.equal(await start(t, "admin", "suspend", id, ...dataDir).status(), 0);
+/** Runs in the page. Once the test sets `isWaitLong`, the app's pauses between two attempts to connect outlast the test. */
+function prolongPauses() {
+  const real = setTimeout;
+  globalThis.setTimeout = (run, ms, ...args) => {
+    const isPause = globalThis.isWaitLong && new Error().stack.includes("Pause.start");
+    globalThis.isPaused ||= isPause;
+    return real(run, isPause ? 3600e3 : ms, ...args);
+  };
+}
+
+/** Ends a suspension while the app, which has stayed on the screen, is in a long pause. */
+async function resumeDuringPause(tab, admin) {
+  await tab.page.evaluate(() => (globalThis.isWaitLong = true));
+  await until(() => tab.page.evaluate(() => globalThis.isPaused), Boolean);
+  await admin("resume");
+}
+
+async function tapAfterSuspension(t, stage) {
+  const { relay, laptop, tab, admin } = await administered(t, stage, prolongPauses);
+  await admin("suspend");
+  await tab.shows("#unreachable", "has suspended");
+  await resumeDuringPause(tab, admin);
+  const ask = laptop.run("ask", "Deploy?");
+  await stage.phone.notified(relay.app, "laptop asks: Deploy?");
+  await pause(LIST_PAUSE);
+  await (await stage.phone.taps(relay.app)).tap("Deploy?");
+  await tab.press(".yes");
+  assert.equal(await ask.status(), 0);
+  await tab.close();
+}
+
+async function settingsAfterSuspension(t, stage) {
+  const { tab, admin } = await administered(t, stage, prolongPauses);
+  await admin("suspend");
+  await tab.openSettings();
+  await tab.shows("#computers .status", "Suspended");
+  await tab.press("#test");
+  await tab.shows("#test-result", "has suspended");
+  await tab.home();
+  await resumeDuringPause(tab, admin);
+  await tab.openSettings();
+  await until(() => tab.page.evaluate(() => document.body.innerText), (text) => !/suspen/i.test(text));
+  await tab.close();
+}
+
+async function suspendedSettings(t, stage) {
+  const { tab, admin } = await administered(t, stage);
+  await admin("suspend");
   await tab.openSettings();
   await tab.shows("#computers .status", "Suspended");
   await tab.press("#test");
@@ -596,6 +645,8 @@ export const UNPAIRING = {
   "a replacement that is cancelled leaves the old phone ringing": cancelledReplacement,
   "pair prints the phone's name also if the yes comes just after an attempt to connect": yesAfterAnAttempt,
   "the app names a suspension, until it is lifted": suspension,
+  "a tapped request opens at once after a suspension": tapAfterSuspension,
+  "the settings forget a suspension that is lifted": settingsAfterSuspension,
   "the test notification and Unpair name a suspension": suspendedSettings,
   "refused pairings leave room for the next one": refusedPairings,
   "a new link pairs again after phones remove": pairingAfterRemoval,

@@ -4,9 +4,9 @@ import { Computer } from "./computer/computer.js";
 import { turns } from "./computer/connection-limit.js";
 import { adoptOldRecord } from "./computer/demo.js";
 import { homeRelay, uniqueName } from "./computer/pairing-link.js";
-import { reconnect, startComputers } from "./computer/startup.js";
+import { connectAfterTap, reconnect, startComputers } from "./computer/startup.js";
 import { Attention } from "./notifications/attention.js";
-import { readTag, tappedFragment, tappedTag } from "./notifications/content.js";
+import { tappedFragment, tappedTag } from "./notifications/content.js";
 import { obstacle, prepareAdvice } from "./platform/browser-check.js";
 import { isDesktop, lacksFocus } from "./platform/device.js";
 import { $, setText } from "./platform/dom.js";
@@ -38,6 +38,8 @@ const app = {
 const screens = new Screens(app);
 
 const isActive = () => screens.view !== "elsewhere";
+/** Whether the page is hidden, or has yet to begin connecting after its return. */
+let isAway = false;
 
 /** @type {Promise<Introductions | undefined> | undefined} */
 let loaded;
@@ -92,11 +94,7 @@ function yieldToOtherWindow() {
 function tapped(tag) {
   const wasIdle = screens.isIdle;
   attention.tap(tag);
-  const computer = readTag(tag, app.computers)?.computer;
-  if (computer?.isDeferred) {
-    computer.hurry();
-    void computer.wake();
-  }
+  if (isActive() && !isAway) connectAfterTap(app.computers, tag);
   screens.tapped(tag);
   closeNotifications(); // a page that was visible already gets no other event
   // Somebody who locks the phone right after each answer leaves no other moment for an update.
@@ -122,6 +120,7 @@ function fragmentChanged() {
 // A hidden page hangs up; see attention.js. One that comes back distrusts the socket that it has.
 async function visibilityChanged() {
   if (document.hidden) {
+    isAway = true;
     if (isActive()) attention.left();
     screens.left();
     return changed();
@@ -133,6 +132,7 @@ async function visibilityChanged() {
     return location.reload();
   }
   if (document.hidden) return;
+  isAway = false;
   void reconnect(app.computers, push, attention.tapped).finally(() => screens.reconnected());
   screens.resumed();
   upgrade.advance(false); // the tap on a notification may still be on its way

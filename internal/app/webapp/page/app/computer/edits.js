@@ -3,11 +3,14 @@
 import { CURRENT_LAG, afterCatchingUp, afterDismissingLosses } from "../record/alarms.js";
 import { withMute } from "../record/mute.js";
 import { withoutAlarm } from "../record/notifications.js";
-import { answeredKeys, fateOf } from "../record/record.js";
+import { answeredKeys, expectsAck, isUnconfirmed, isUnsent } from "../record/record.js";
 import { listedKeys } from "./open-requests.js";
 
 /** @import { Phone } from "../../phone.js" */
 /** @import { Entry, State } from "../record/record.js" */
+
+/** In milliseconds: how long the relay keeps an answer for its computer. */
+const ANSWER_TTL = 7 * 86400e3;
 
 export class Edits {
   #phone;
@@ -38,19 +41,25 @@ export class Edits {
   }
 
   /**
-   * Answers stay while they are on their way, or their request would get its card back. The notification of an alarm
-   * stays while the alarm has a row, which leads to it.
+   * Answers stay while their verdict may still come, or their request would get its card back. The notification of an
+   * alarm stays while the alarm has a row, which leads to it.
    */
   clearHistory() {
     return this.#updateRead(this.#state.log, () => {
       const listed = listedKeys(this.#state);
       /** @type {(entry: Entry) => boolean} */
-      const isUnconfirmed = (entry) => Boolean(entry.ref) && (fateOf(entry) === "sending" || answeredKeys(entry).some((key) => listed.has(key)));
+      const isNeeded = (entry) => this.#awaitsVerdict(entry) || (Boolean(entry.ref) && answeredKeys(entry).some((key) => listed.has(key)));
       /** @type {(entry: Entry) => boolean} */
       const isRinging = (entry) => (this.#state.alarms ?? []).some(({ noteId }) => noteId === entry.noteId);
-      const log = this.#state.log.filter((entry) => isUnconfirmed(entry) || isRinging(entry)).map((entry) => ({ ...entry, unread: false }));
+      const log = this.#state.log.filter((entry) => isNeeded(entry) || isRinging(entry)).map((entry) => ({ ...entry, unread: false }));
       return { missed: [], log, ...afterDismissingLosses(this.#state, Date.now()) };
     });
+  }
+
+  /** @param {Entry} entry */
+  #awaitsVerdict(entry) {
+    if (!isUnconfirmed(entry) || this.#phone.status === "out") return false;
+    return isUnsent(entry) || (expectsAck(entry) && Date.now() - entry.at < ANSWER_TTL);
   }
 
   /** Records that the app has caught up with its mailbox, and so with the ends of its alarms. */

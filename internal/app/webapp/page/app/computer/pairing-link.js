@@ -14,6 +14,8 @@ import { readCode, unpaste } from "../../seal.js";
  * @property {string} name What the link calls the computer; nothing vouches for it.
  */
 
+/** In code points: the longest name that a computer can give itself. The fields in index.html have the same bound. */
+const MAX_NAME = 64;
 const LOOPBACK = /^(localhost|127(\.\d+){3}|\[::1\])$/;
 
 /** @type {(relay: string) => boolean} Whether the relay is plain HTTP on loopback, like that of `make run`. */
@@ -120,7 +122,7 @@ export async function readInvitation(input, home, paired, page = globalThis.loca
  * @returns {string}
  */
 export function uniqueName(wanted, taken) {
-  const base = [...wanted.replace(/\s+/g, " ").trim()].slice(0, 40).join("").trim() || "Computer";
+  const base = [...wanted.replace(/\s+/g, " ").trim()].slice(0, MAX_NAME).join("").trim() || "Computer";
   let name = base;
   for (let n = 2; taken.includes(name); n++) name = `${base} (${n})`;
   return name;

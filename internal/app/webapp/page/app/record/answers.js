@@ -46,6 +46,7 @@ export function answerMessage(shown, answer) {
     request: shown.key,
     ref,
     yes,
+    dismissed: "",
     source: cut(shown.source, MAX_TITLE),
     ...keepShown(shown),
     ...(answer.digits && { digits: answer.digits }),
@@ -62,6 +63,6 @@ export function answerMessage(shown, answer) {
  */
 export function retraction({ request, source, text }, hash) {
   const ref = crypto.randomUUID();
-  const entry = { request, ref, yes: false, source, verdict: "Rejected" };
+  const entry = { request, ref, yes: false, dismissed: "", source, verdict: "Rejected" };
   return { kind: "inbox_answer", body: { request_id: request, hash, yes: false, id: ref }, shown: text, entry };
 }

@@ -30,6 +30,9 @@ const ENROLMENTS = new Map([
   ["passed", { label: "Not confirmed", note: "The computer has not said whether it has added the passkey.", tone: "warn" }],
 ]);
 
+/** @type {Badge} */
+export const UNKNOWN = { label: "Outcome unknown", note: "The computer has not said whether your answer counted." };
+
 /** @type {(why: string) => Badge} */
 export const describeEnd = (why) => ENDS.get(why) ?? { label: "Ended" };
 
@@ -62,6 +65,8 @@ export function describeAnswer(entry) {
     case "refused":
       return { label: "Not counted", note: "The computer has refused this answer: it does not fit the request, its passkey is not accepted, or this phone was not asked.", tone: "warn" };
     case "failed":
+      // A relay's result can be lost, so the answer may have arrived before the end.
+      if (entry.status === "abandoned") return { ...UNKNOWN, note: "The pairing ended before the relay confirmed your answer.", tone: "warn" };
       return { label: "Not sent", note: whyNotSent(refusal), tone: "warn" };
     case "sending":
       return { label: "Sending…", note: "Keep the app open until the relay has your answer." };

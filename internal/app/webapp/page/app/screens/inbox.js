@@ -16,9 +16,9 @@ import { titleOf } from "./titles.js";
 
 /** @import { Computer } from "../computer/computer.js" */
 /** @import { Open } from "../computer/open-requests.js" */
+/** @import { Verdict } from "../computer/verdicts.js" */
 /** @import { Entry } from "../record/record.js" */
 /** @import { Origins } from "./origins.js" */
-/** @import { UnsentAnswers } from "./unsent-answers.js" */
 
 /** @typedef {{computer: Computer, open: Open}} Waiting An open request. */
 /** @typedef {{computer: Computer, origin: string, entry: Entry}} Answered An answer, with the name that its row gives the computer. */
@@ -114,6 +114,13 @@ function undecidedElement({ computer, origin, entry }, show) {
   return banner("undecided", origin, words, button("Show", "quiet", () => show(computer, entry.request ?? "")));
 }
 
+/** @type {(answer: Answered & {verdict: Verdict}) => HTMLElement} */
+function verdictElement({ computer, origin, entry, verdict }) {
+  if (verdict.kind === "unsent") return banner("unsent", origin, ["Your answer to ", ...quoted(entry), " has not been sent yet. Keep the app open until it is."]);
+  const words = [h("b", {}, verdict.label), ": ", ...quoted(entry), `. ${verdict.note}`];
+  return banner("verdict", origin, words, button("Dismiss", "quiet", () => computer.verdicts.dismiss(entry, verdict)));
+}
+
 /** @type {(answer: Answered) => HTMLElement} */
 function endingElement({ computer, origin, entry }) {
   const { label, tone, note = "Enough phones have said yes." } = describeAnswer(entry);
@@ -142,17 +149,20 @@ const isAlarming = ({ state }) => Boolean(state.alarms?.length) || state.log.som
  * @param {Computer[]} computers
  * @param {Waiting[]} waiting
  * @param {Origins} origins
- * @param {UnsentAnswers} unsent
  * @param {{showRequest: (computer: Computer, key: string) => void, unpair: (computer: Computer) => void}} actions
  */
-export function drawHome(computers, waiting, origins, unsent, { showRequest, unpair }) {
+export function drawHome(computers, waiting, origins, { showRequest, unpair }) {
   drawRequests(waiting, origins, showRequest);
   /** @type {(computer: Computer) => string} */
   const originOf = (computer) => origins.namesOf(computer)[0];
   /** @type {(answer: Answered) => string} */
   const keyOf = ({ origin, entry }) => [entry.ref, entry.outcome, origin].join(" ");
   const answers = computers.flatMap((computer) => computer.state.log.filter(({ ref }) => ref).map((entry) => ({ computer, entry, origin: originOf(computer) })));
-  unsent.draw(answers);
+  const verdicts = answers.flatMap((answer) => {
+    const verdict = answer.computer.verdicts.of(answer.entry);
+    return verdict ? [{ ...answer, verdict }] : [];
+  });
+  follow($("unsent"), verdicts, (answer) => `${keyOf(answer)} ${answer.verdict.label}`, verdictElement);
   const undecided = answers.filter(isUndecided);
   follow($("undecided"), undecided, keyOf, (answer) => undecidedElement(answer, showRequest));
   follow($("endings"), answers.filter(({ computer, entry }) => hasNewEnding(computer.state.log, entry)), keyOf, endingElement);

@@ -11,6 +11,7 @@ import { digitsElement } from "./inbox.js";
 import { joinNames, Origins } from "./origins.js";
 import { Card, SETTLE_TIME } from "./request-card.js";
 import { termsElement } from "./requirements.js";
+import { SeenVerdict } from "./seen-verdict.js";
 import { titleOf } from "./titles.js";
 
 /** @import { Computer } from "../computer/computer.js" */
@@ -90,6 +91,7 @@ export class RequestScreen {
   #finalSince = Infinity;
   /** @type {Map<string, {card: Card, restorePosition: () => void}>} Cards whose reading was interrupted, by what they show. */
   #suspended = new Map();
+  #seenVerdict = new SeenVerdict();
   #redraw;
   #answering;
 
@@ -132,6 +134,7 @@ export class RequestScreen {
 
   /** Removes the card, so that its buttons exist on no other screen. */
   close() {
+    this.#seenVerdict.leave();
     this.#showing = "";
     this.card?.close();
     this.card = undefined;
@@ -152,6 +155,7 @@ export class RequestScreen {
     this.#suspended.delete(showing);
     const isNew = showing !== this.#showing;
     if (isNew) {
+      this.#seenVerdict.leave();
       this.#showing = showing;
       this.#shownAt = performance.now();
       this.card?.close();
@@ -164,8 +168,9 @@ export class RequestScreen {
     $("outcome").hidden = Boolean(request);
 
     // An open request that has an answer is one whose answer did not count.
-    const lost = own && answerTo(computer, key);
-    const fate = lost && describeAnswer(lost);
+    const answer = answerTo(computer, key);
+    const fate = own && answer && describeAnswer(answer);
+    this.#seenVerdict.update(computer, answer);
     setText($("returned"), fate ? `${fate.label}. ${fate.note}` : "");
     const outcome = outcomeOf(computer, key, own?.open);
     this.isFinal = !outcome.isPending;

@@ -20,7 +20,6 @@ import { answerTo, RequestScreen } from "./request.js";
 import { drawComputer, drawSettings, listenInSettings } from "./settings.js";
 import { drawSources, listSources } from "./source-rows.js";
 import { guardAnswers } from "./tap-guard.js";
-import { UnsentAnswers } from "./unsent-answers.js";
 import { drawUrgent, noticeRows } from "./urgent-bar.js";
 
 /** @import { Computer, Screen } from "../computer/computer.js" */
@@ -64,7 +63,6 @@ export class Screens {
   #app;
   #navigation = new Navigation((from) => this.#moved(from));
   #request = new RequestScreen(() => this.draw(), () => this.warn(""));
-  #unsent = new UnsentAnswers(() => this.draw());
   /** @type {HistoryScreen | undefined} */
   #history;
   /** @type {HistoryScreen[]} Visits that were interrupted, the latest first. */
@@ -100,11 +98,11 @@ export class Screens {
     return isHome ? "home" : view;
   }
 
-  /** Whether no undecided request is on the screen, nothing is being typed, paired or sent, and no verdict would be lost. */
+  /** Whether no undecided request is on the screen, and nothing is being typed, paired or sent. */
   get isIdle() {
     const isSearching = this.view === "history" && $("search", HTMLInputElement).value !== "";
     const isBusy = this.#app.computers.some(({ state, isSending }) => !state.admitted || state.introduction?.tokens || isSending);
-    if (isSearching || isBusy || hasDialog() || this.#unsent.hasVerdict) return false;
+    if (isSearching || isBusy || hasDialog()) return false;
     return this.view === "request" ? this.#request.isFinal : ["home", "history", "settings"].includes(this.view);
   }
 
@@ -402,7 +400,7 @@ export class Screens {
       ...sources.shown.map((item) => ({ computer: item.computer, source: item.name })),
     ]);
     drawAlarms(app.computers, origins, (rung) => this.#showAlarm(rung));
-    drawHome(app.computers, waiting, origins, this.#unsent, { showRequest: (each, key) => this.#showRequest(each, key), unpair });
+    drawHome(app.computers, waiting, origins, { showRequest: (each, key) => this.#showRequest(each, key), unpair });
     drawSources(sources, origins, (source) => this.#showSource(source));
   }
 
@@ -471,7 +469,11 @@ export class Screens {
     this.#listenInHistory();
     this.onClick("back", () => this.#navigation.back());
     this.onClick("count", () => this.go(HOME));
-    this.onClick("to-settings", () => this.go({ view: "settings" }));
+    this.onClick("to-settings", () => {
+      // The settings say how each computer is, which the last attempt may have found out a minute ago.
+      for (const computer of app.computers.filter(({ isSuspended }) => isSuspended)) computer.retryNow();
+      this.go({ view: "settings" });
+    });
     this.onClick("to-history", () => this.go({ view: "history" }));
     this.onClick("dismiss", () => {});
     this.onClick("reconnect", () => reconnect(app.computers, app.push, app.attention.tapped));
