@@ -80,10 +80,17 @@ async function loadRecords({ Store }) {
 
 export const readRecords = (page) => inApp(page, loadRecords);
 
-/** For a relay up to v0.18.0, which serves its single modules too. Up to v0.5.0 this one is at the second address. */
-export async function readOldRecords(page) {
-  return page.evaluate(loadRecords, await page.evaluateHandle(() => import("./app/platform/store.js").catch(() => import("./app/store.js"))));
+/** Runs in any page of the app's folder. Relays up to v0.18.0 serve single modules, and up to v0.5.0 this one is at the second address. */
+function importOldStore() {
+  const fromBundle = async () => {
+    const [, address] = (await (await fetch("./")).text()).match(/<link rel="modulepreload" href="([^"]+)"/);
+    const modules = await import(new URL(address, location.href));
+    return Object.assign({}, ...Object.values(modules));
+  };
+  return import("./app/platform/store.js").catch(() => import("./app/store.js")).catch(fromBundle);
 }
+
+export const readOldRecords = async (page) => page.evaluate(loadRecords, await page.evaluateHandle(importOldStore));
 
 /** An old app may write until it has closed, so a page that is not the app reads what it has left. */
 export async function recordsAtRest(phone, app) {
