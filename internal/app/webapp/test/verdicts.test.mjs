@@ -9,11 +9,13 @@ import { replaceGlobals } from "./fakes.mjs";
 const banners = ({ computer }) => computer.state.log.flatMap((entry) => computer.verdicts.of(entry)?.label ?? []);
 const ack = (s, outcome, open = []) => s.send("inbox_state", { open, acks: [{ ref_id: s.record.log.at(-1).ref, outcome }] });
 
-/** @param {{isRelayUp?: boolean, answer?: object}} [options] */
-async function answered(t, { isRelayUp = true, answer = { yes: true } } = {}) {
+/** @param {{isRelayUp?: boolean, isComputerUp?: boolean, answer?: object}} [options] */
+async function answered(t, { isRelayUp = true, isComputerUp = true, answer = { yes: true } } = {}) {
   const s = await listed(t);
   const { inline, item } = request("Deploy?", { left_ms: 25000 });
   await s.send("inbox_new", { requests: [inline] });
+  s.online = isComputerUp;
+  if (!isComputerUp) await s.connect();
   s.alive = isRelayUp;
   await s.answer(answer);
   return Object.assign(s, { item });
@@ -67,7 +69,37 @@ test("an ack that a closed app has missed comes before any banner", async (t) =>
   await s.pass(1);
   assert.deepEqual(banners(s), []);
   await ack(s, "taken");
-  assert.deepEqual([banners(s), s.record.log[0].overdue], [[], undefined]);
+  assert.deepEqual([banners(s), s.record.log[0].doubtful], [[], undefined]);
+});
+
+// The phone was locked before the ack came, and the process that could repeat it has ended since.
+for (const [situation, connect] of [
+  ["the relay cannot be reached", () => {}],
+  ["the computer is offline", (s) => Object.assign(s, { online: false }).admit()],
+  ["another process lists no request", (s) => s.admit().then(() => s.send("inbox_state", { open: [] }))],
+]) {
+  test(`an ack that a closed app has missed causes no banner if ${situation}`, async (t) => {
+    const s = await answered(t);
+    await s.reload(3600);
+    await connect(s);
+    await s.pass(5);
+    assert.deepEqual(banners(s), []);
+  });
+}
+
+test("an answer to an offline computer has a banner, also if the app was closed at once", async (t) => {
+  const s = await answered(t, { isComputerUp: false });
+  assert.deepEqual(banners(s), []);
+  await s.reload(3600);
+  assert.deepEqual(banners(s), ["Outcome unknown"]);
+});
+
+test("an answer has a banner if its computer still lists the request much later", async (t) => {
+  const s = await answered(t);
+  await s.reload(3600);
+  await s.admit();
+  await s.send("inbox_state", { open: [s.item] });
+  assert.deepEqual(banners(s), ["Sent"]);
 });
 
 test("a banner does not go away when the relay takes its answer", async (t) => {

@@ -16,13 +16,18 @@ import { listedKeys } from "./open-requests.js";
 // waits up to 10 s for the program that has asked, and a lost ack is asked for after 3 s.
 const SEND_GRACE = 5000;
 const ACK_GRACE = 15000;
+/** In milliseconds: for this long after an answer, a page that is connected can expect to hear its ack. */
+const LISTENING_TIME = 2 * ACK_GRACE;
+
+/** @type {(entry: Entry, now: number) => number} The clock may have been set back. */
+const ageOf = ({ at }, now) => Math.abs(now - at);
 
 export class Verdicts {
   #computer;
   #phone;
   /** @type {Map<string | undefined, string>} Dismissals by `ref`. The inbox is drawn before their write has ended. */
   #dismissed = new Map();
-  /** @type {Set<string | undefined>} The answers that this page has tried to mark as overdue. A write that fails is not repeated. */
+  /** @type {Set<string | undefined>} The answers that this page has tried to mark as doubtful. A write that fails is not repeated. */
   #marked = new Set();
 
   /**
@@ -54,30 +59,33 @@ export class Verdicts {
   }
 
   /**
-   * Marks the answers whose confirmation is overdue. The mark is stored, because a banner that went away when the relay
+   * Marks the answers that may not count. The mark is stored, because a banner that went away when the relay
    * took its answer, or while the app connects, would look like success.
    * @param {number} now
    */
   advance(now) {
-    const refs = this.#computer.state.log.filter((entry) => !entry.overdue && !this.#marked.has(entry.ref) && this.#isOverdue(entry, now)).map(({ ref }) => ref);
+    const refs = this.#computer.state.log.filter((entry) => !entry.doubtful && !this.#marked.has(entry.ref) && this.#isDoubtful(entry, now)).map(({ ref }) => ref);
     if (refs.length === 0) return;
     for (const ref of refs) this.#marked.add(ref);
-    void this.#change(refs, ({ dismissed = "" }) => ({ overdue: true, dismissed }));
+    void this.#change(refs, ({ dismissed = "" }) => ({ doubtful: true, dismissed }));
   }
 
   /**
    * @param {Entry} entry
    * @param {number} now
    */
-  #isOverdue(entry, now) {
+  #isDoubtful(entry, now) {
     if (!isUnconfirmed(entry)) return false;
-    const age = Math.abs(now - entry.at); // the clock may have been set back
+    const age = ageOf(entry, now);
     if (isUnsent(entry)) return age >= SEND_GRACE;
-    const { state, isUpToDate, isUnreachable, hasEnded } = this.#computer;
+    const { state, status, isListed, isUpToDate, isUnreachable, hasEnded } = this.#computer;
     const awaitsPerson = awaitsDigits(entry) || state.introduction?.ref === entry.ref;
     if (entry.dismissed === undefined || !expectsAck(entry) || awaitsPerson) return false;
-    // An app that was closed right after the answer has missed the ack, and gets it with the computer's list.
-    return age >= ACK_GRACE && (isUpToDate || isUnreachable || hasEnded);
+    // A phone that is locked right after an answer often misses the ack, and the computer forgets it when its process
+    // ends. So an ack that is missing much later says nothing, unless the computer still waits for an answer.
+    if (age >= LISTENING_TIME) return isListed && this.#isStillOpen(entry);
+    if (status === "alone" || hasEnded) return true;
+    return age >= ACK_GRACE && (isUpToDate || isUnreachable);
   }
 
   /**
@@ -87,7 +95,8 @@ export class Verdicts {
   #current(entry) {
     const fate = fateOf(entry);
     const hasFailed = fate === "late" || fate === "refused" || fate === "failed";
-    const needsWord = hasFailed || entry.outcome === "unknown" || (entry.overdue && isUnconfirmed(entry));
+    const isOverdue = entry.doubtful && isUnconfirmed(entry) && ageOf(entry, Date.now()) >= SEND_GRACE;
+    const needsWord = hasFailed || entry.outcome === "unknown" || isOverdue;
     if (!needsWord) return undefined;
     const answers = this.#computer.state.log.filter(({ request }) => request === entry.request);
     if (entry.ref !== answers.at(-1)?.ref) return undefined;
