@@ -135,3 +135,27 @@ func TestOutputIsReadBackFromAFileThatCannotBeOpened(t *testing.T) {
 		t.Errorf("read back %q, and left the offset at %d (%v); want the job's line and 9", &output, offset, err)
 	}
 }
+
+// journald gives a service one socket for both streams, and Node gives a child one for each.
+func TestOutputIntoASocketIsRecordedOnlyWithErrors(t *testing.T) {
+	socket := func() *os.File {
+		ends, err := unix.Socketpair(unix.AF_UNIX, unix.SOCK_STREAM|unix.SOCK_CLOEXEC, 0)
+		check(t, err)
+		near, far := os.NewFile(uintptr(ends[0]), "near"), os.NewFile(uintptr(ends[1]), "far")
+		t.Cleanup(func() { check(t, errors.Join(near.Close(), far.Close())) })
+		return near
+	}
+	shared := socket()
+	for want, e := range map[string]cli.Env{"data": {Stdout: shared, Stderr: shared}, "": {Stdout: socket(), Stderr: socket()}} {
+		s, err := connectStreams(new(exec.Cmd), e)
+		check(t, err)
+		_, err = io.WriteString(s.copied[0], "data")
+		check(t, err)
+		if got, _ := s.transcript.tail(defaultTail); got.text != want {
+			t.Errorf("with one socket for both streams (%v), the report has %q, want %q", e.Stdout == e.Stderr, got.text, want)
+		}
+		for _, o := range s.copied {
+			check(t, errors.Join(o.readEnd.Close(), o.writeEnd.Close()))
+		}
+	}
+}

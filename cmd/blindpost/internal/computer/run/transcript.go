@@ -18,7 +18,7 @@ type transcript struct {
 	merged, stdout, stderr readable.Stream
 	// isUnordered says that the order between the streams is unknown, because one of them went to its own file.
 	isUnordered bool
-	// remarks has a sentence for each stream that was not read back in full, and "" for the other files.
+	// remarks has a sentence for each stream that is left out or was not read back in full, and "" for the other files.
 	remarks []string
 }
 
