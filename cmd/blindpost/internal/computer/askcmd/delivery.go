@@ -9,7 +9,6 @@ import (
 	"strings"
 	"time"
 
-	"blindpost/cmd/blindpost/internal/cli/terminal"
 	"blindpost/cmd/blindpost/internal/computer/daemon"
 	"blindpost/cmd/blindpost/internal/computer/daemon/ipc"
 	"blindpost/internal/app/inbox"
@@ -75,7 +74,7 @@ func (c *Command) FlushOutbox(ctx context.Context, client daemon.Client, isDaily
 	case err != nil:
 		c.Note("warning: it is not known whether the relay has taken the queued notifications: %v", err)
 	case left > 0:
-		c.Note("warning: the outbox still holds %s, which the relay has not taken", terminal.Plural(left, "notification"))
+		c.Note("warning: %v", daemon.UnsentError(left))
 	}
 }
 
