@@ -11,7 +11,14 @@ import (
 
 // ordered are the breaks of the newest release's user docs that this version makes on purpose. A release empties the
 // table. No row excuses a loss of stored data.
-var ordered = orderedBreaks{}
+var ordered = orderedBreaks{
+	{what: "run reports a standard output that goes into a pipe", step: "add `2>&1` to `run`", edits: []string{
+		`blindpost run --title Copy cat'`, `blindpost run --title Copy cat 2>&1'`,
+		`blindpost run --on failure sh -c 'expr 4000 + 711; exit 3'`, `sh -c 'blindpost run --on failure sh -c "expr 4000 + 711; exit 3" 2>&1'`,
+	}},
+	{what: "daemon stop exits 0 with notifications in the outbox", step: "`daemon stop` exits 4"},
+	{what: "notify --lines exits 0 with lines in the outbox", step: "`notify --lines` exits 4"},
+}
 
 type orderedBreaks []struct {
 	// what is the check's report, or its beginning up to a colon, such as "skald.Config.Store", "default of mailbox-cap"
