@@ -203,8 +203,8 @@ func TestRecipeForACIJob(t *testing.T) {
 	for name := range steps[0].Env {
 		variables = append(variables, name+"="+c.export())
 	}
-	c.runner(variables...).shell(steps[0].Run, "make", `echo "secret: ${BLINDPOST_SECRET-none}"; exit 2`).Ends(2).WantStdout("secret: none\n")
-	wantReport(t, app, `high|Failed: Tests of ana/shop|Exit status 2 .*`)
+	c.runner(variables...).shell(steps[0].Run, "make", `echo "secret: ${BLINDPOST_SECRET-none}"; exit 2`).Ends(2)
+	wantReport(t, app, `high|Failed: Tests of ana/shop|Exit status 2 .*secret: none`)
 }
 
 func TestRecipeForADeployGate(t *testing.T) {
