@@ -159,9 +159,11 @@ func TestCompatOutboxOfSavedCheckIns(t *testing.T) {
 	})
 }
 
-// switchTo stops the background process, and goes on with another binary.
+// switchTo stops the background process, whatever waits in its outbox, and goes on with another binary.
 func (c *computer) switchTo(binary string) {
-	c.start("daemon", "stop").Ends(0)
+	if stop := c.start("daemon", "stop"); stop.Wait() != 0 {
+		stop.Ends(4, "the outbox still holds")
+	}
 	c.binary = binary
 }
 
