@@ -6,6 +6,7 @@ import (
 	"crypto/ed25519"
 	"crypto/rand"
 	"crypto/sha256"
+	"encoding/base64"
 	"errors"
 	"net"
 	"net/http"
@@ -54,6 +55,10 @@ type hooks struct {
 	// acks makes the relay agree to acknowledged delivery with clients. The test must send the numbered frames
 	// itself.
 	acks bool
+	// agentAcks does the same with agents. The test must answer their envelopes itself.
+	agentAcks bool
+	// text makes new connections carry base64 text, as API Gateway does.
+	text bool
 }
 
 func (r *fakeRelay) misbehave(h hooks) {
@@ -86,6 +91,7 @@ type fakePeer struct {
 	ns   *fakeNamespace
 	key  string
 	role string
+	text bool
 
 	out  chan *skaldpb.RelayFrame
 	done chan struct{}
@@ -135,6 +141,7 @@ func (r *fakeRelay) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 	}
 	ws.SetReadLimit(1 << 20)
 	p := &fakePeer{r: r, ws: ws, out: make(chan *skaldpb.RelayFrame, 1000), done: make(chan struct{})}
+	p.text = r.misbehaviour().text
 	var writer sync.WaitGroup
 	writer.Go(p.writeLoop)
 	code, reason := p.serve()
@@ -169,11 +176,18 @@ func (p *fakePeer) write(f *skaldpb.RelayFrame) {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Minute)
 	defer cancel()
+	if p.text {
+		_ = p.ws.Write(ctx, websocket.MessageText, base64.StdEncoding.AppendEncode(nil, b))
+		return
+	}
 	_ = p.ws.Write(ctx, websocket.MessageBinary, b)
 }
 
 func (p *fakePeer) read() (*skaldpb.RelayFrame, error) {
 	_, b, err := p.ws.Read(context.Background())
+	if err == nil && p.text {
+		b, err = base64.StdEncoding.AppendDecode(nil, b)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -300,6 +314,8 @@ func (p *fakePeer) admit(auth *skaldpb.Auth, nonce []byte) string {
 		}
 		ns.tokens[p.key] = auth.GetClient().GetDeviceToken()
 		ok.GetAuthOk().Acks = r.hooks.acks
+	case "agent":
+		ok.GetAuthOk().Acks = r.hooks.agentAcks
 	}
 	if old := ns.online[p.key]; old != nil {
 		go old.ws.Close(4001, "replaced")

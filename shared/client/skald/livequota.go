@@ -1,0 +1,52 @@
+package skald
+
+import (
+	"sync"
+	"time"
+)
+
+// A live view has used up the daily quota, ignores the refusals, and goes on sending. On AWS the relay shuts out a member
+// that is refused more often than every 8 s, and its stored alert would then not pass either. So the library repeats such
+// a refusal itself, and lets one live message through now and then, to learn whether the quota is still used up.
+
+// refusedLivePause is the least time between two such probes.
+const refusedLivePause = 10 * time.Second
+
+// liveQuota remembers that a daily quota refuses live messages. The zero value is ready.
+type liveQuota struct {
+	mu      sync.Mutex
+	refusal error     // nil if live messages pass
+	since   time.Time // of the refusal, or of the probe
+	// isProbing says that a message has passed since the refusal. The others wait for its result, because all that a fast
+	// view sends during one round trip would be refused too.
+	isProbing bool
+}
+
+// tryPass returns the refusal that answers a live message, or nil if the message may go to the relay.
+func (q *liveQuota) tryPass(now time.Time) error {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if q.refusal == nil || now.Sub(q.since) < refusedLivePause {
+		return q.refusal
+	}
+	if q.isProbing {
+		q.refusal = nil // the probe was not refused
+	}
+	q.isProbing = true
+	q.since = now
+	return nil
+}
+
+// answered records the relay's result for a live message.
+func (q *liveQuota) answered(result error, now time.Time) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	switch {
+	case CauseOf(result) == CauseDailyQuota:
+		q.refusal = result
+		q.since = now
+		q.isProbing = false
+	case result == nil && q.isProbing:
+		q.refusal = nil
+	}
+}
