@@ -5,9 +5,10 @@ import (
 	"time"
 )
 
-// A live view has used up the daily quota, ignores the refusals, and goes on sending. On AWS the relay shuts out a member
-// that is refused more often than every 8 s, and its stored alert would then not pass either. So the library repeats such
-// a refusal itself, and lets one live message through now and then, to learn whether the quota is still used up.
+// A live view has used up the daily quota, ignores the refusals, and goes on sending. Behind API Gateway the relay shuts
+// out a member that is refused more often than every 8 s, and its stored alert would then not pass either. So the library
+// repeats such a refusal itself, and lets one live message through now and then, to learn whether the quota is still used
+// up. On a binary connection live messages get no results, and nobody is shut out.
 
 // refusedLivePause is the least time between two such probes.
 const refusedLivePause = 10 * time.Second
