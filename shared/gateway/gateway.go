@@ -148,6 +148,8 @@ type ConnectResult struct {
 	// time between two pings, and the silence after which it closes the connection. API
 	// Gateway does not ping.
 	PingEvery, IdleAfter time.Duration
+	// SlowLink says that the peer may read a backlog at 16 kbit/s. A front with a write timeout then waits longer for it.
+	SlowLink bool
 	// First are messages to send as soon as the connection can be posted to,
 	// before any other. (On API Gateway, which can post only after Connect has
 	// returned, the adapter makes a job of them.)

@@ -15,7 +15,7 @@ import (
 func testSlowReader(t *testing.T, u *run) {
 	began := time.Now()
 	const sendBuffer = 1 << 20
-	s := u.newScenario(t, t.TempDir(), "--send-buffer", "1048576", "--write-timeout", "2s")
+	s := u.newScenario(t, t.TempDir(), "--send-buffer", "1048576", "--write-timeout", "300ms") // a full socket gets ten of them
 	s.relay.Serve()
 	n := shortOrFull(2, 8)
 	groups := s.newGroups(n, 2)

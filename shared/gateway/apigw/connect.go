@@ -40,7 +40,11 @@ func (a *Adapter) Connect(ctx context.Context, e events.APIGatewayWebsocketProxy
 	if res.Pipe {
 		setHeader(&out, PipeHeader, "true")
 	}
-	if _, _, remote := splitRemote(ev.Conn); remote && len(res.First) == 1 {
+	_, _, remote := splitRemote(ev.Conn)
+	if remote && res.SlowLink {
+		setHeader(&out, SlowLinkHeader, "true")
+	}
+	if remote && len(res.First) == 1 {
 		setHeader(&out, frameretry.ChallengeHeader, encoding.EncodeToString(res.First[0].Data))
 	}
 	return out, nil
@@ -56,6 +60,9 @@ func setHeader(res *events.APIGatewayProxyResponse, name, value string) {
 // PipeHeader tells our own WebSocket server that the connection will be joined directly to another
 // one; see gateway.Piper.
 const PipeHeader = "Blindpost-Pipe"
+
+// SlowLinkHeader passes gateway.ConnectResult.SlowLink to our own WebSocket server.
+const SlowLinkHeader = "Blindpost-Slow-Link"
 
 func refusal(res gateway.ConnectResult) events.APIGatewayProxyResponse {
 	out := events.APIGatewayProxyResponse{StatusCode: res.Status, Body: string(res.Body)}

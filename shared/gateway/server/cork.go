@@ -60,15 +60,15 @@ func (k *corkConn) cork() {
 	k.corked = true
 }
 
-// flush writes what was collected and ends the collecting.
-func (k *corkConn) flush() error {
+// flush has send write what was collected, and ends the collecting.
+func (k *corkConn) flush(send func(net.Conn, []byte) error) error {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	k.corked = false
 	if k.held == nil {
 		return nil
 	}
-	_, err := k.Conn.Write(k.held.b)
+	err := send(k.Conn, k.held.b)
 	k.held.release()
 	k.held = nil
 	return err

@@ -101,7 +101,11 @@ func TestCorkKeepsOrder(t *testing.T) {
 	}
 	var wg sync.WaitGroup
 	wg.Go(func() {
-		if err := k.flush(); err != nil {
+		send := func(nc net.Conn, b []byte) error {
+			_, err := nc.Write(b)
+			return err
+		}
+		if err := k.flush(send); err != nil {
 			t.Error(err)
 		}
 	})

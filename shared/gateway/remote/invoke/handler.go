@@ -59,7 +59,7 @@ func (h *handler) Connect(ctx context.Context, e gateway.ConnectEvent) (gateway.
 			p.challenge = challengeOf(header)
 		}
 		h.peers.Store(e.Conn, p)
-		return gateway.ConnectResult{Pipe: header.Get(apigw.PipeHeader) != ""}, nil
+		return gateway.ConnectResult{Pipe: header.Get(apigw.PipeHeader) != "", SlowLink: header.Get(apigw.SlowLinkHeader) != ""}, nil
 	}
 	return gateway.ConnectResult{Status: res.StatusCode, Header: headerOf(res.Headers, res.MultiValueHeaders), Body: body}, nil
 }
