@@ -28,7 +28,7 @@ func (c *conn) send(transport net.Conn, b []byte) error {
 		}
 		n, err := transport.Write(b)
 		if c.isSlowLink {
-			c.step = min(c.step+n, maxStep)
+			c.step = min(c.step+int32(n), maxStep) //nolint:gosec // n is about writeChunk at most
 		}
 		if err == nil {
 			return nil
@@ -40,7 +40,7 @@ func (c *conn) send(transport net.Conn, b []byte) error {
 		}
 		// After one timeout, crypto/tls returns that error at once for every write.
 		hasTimedOut := errors.Is(err, os.ErrDeadlineExceeded) && !time.Now().Before(deadline)
-		if !c.isSlowLink || !hasTimedOut || stalls*slowChunk > c.step {
+		if !c.isSlowLink || !hasTimedOut || stalls*slowChunk > int(c.step) {
 			return fmt.Errorf("failed to write: %w", err)
 		}
 	}
