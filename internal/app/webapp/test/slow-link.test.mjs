@@ -7,8 +7,8 @@ import { AGENT, until } from "./fake-agent.mjs";
 import { listed, request, stage } from "./fake-computer.mjs";
 import { frames, results } from "./fakes.mjs";
 
-/** In milliseconds, at 16 kbit/s: the largest frame that a phone receives, and the largest that it sends. */
-const DOWNLOAD = 45000, UPLOAD = 17000;
+/** In milliseconds: the largest frame that a phone receives, and the largest that it sends, at 16 kbit/s with lost packets. */
+const DOWNLOAD = 55000, UPLOAD = 30000;
 const LARGE_TEXT = "x".repeat(64000);
 
 async function setUpSlow(t) {
