@@ -28,7 +28,7 @@ func (c *conn) send(transport net.Conn, b []byte) error {
 		}
 		n, err := transport.Write(b)
 		if c.isSlowLink {
-			c.step = min(c.step+int32(n), maxStep) //nolint:gosec // n is about writeChunk at most
+			c.step = min(c.step+int32(n), maxStep)
 		}
 		if err == nil {
 			return nil

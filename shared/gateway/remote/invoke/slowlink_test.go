@@ -20,7 +20,7 @@ func TestFunctionAsksForTheTimeoutOfASlowLink(t *testing.T) {
 		return gateway.ConnectResult{SlowLink: true}, nil
 	}
 	r := open(t, rec, false, func(o *invoke.Options) { o.Server.WriteTimeout = timeout })
-	ws, _, err := websocket.Dial(t.Context(), r.url, &websocket.DialOptions{HTTPHeader: header()}) //nolint:bodyclose // the connection owns it
+	ws, _, err := websocket.Dial(t.Context(), r.url, &websocket.DialOptions{HTTPHeader: header()})
 	if err != nil {
 		t.Fatal(err)
 	}
