@@ -1,10 +1,13 @@
 package costrun
 
 import (
+	"strings"
 	"testing"
 	"time"
 
 	"blindpost/internal/aws/cost"
+	"blindpost/shared/relay/core"
+	"blindpost/shared/table"
 )
 
 // This pins what the sweeper uses for a silent household with two phones. It is too little to show in the counts of a day.
@@ -23,9 +26,12 @@ func TestCostOfSilence(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			playIdle(t, c.isPrivate, func(s *idleScene) {
-				c.enter(s.newIdleHousehold())
+				h := s.newIdleHousehold()
+				c.enter(h)
+				warning := time.Now().Add(76 * oneDay)
 				time.Sleep(c.due - 3*time.Hour)
 				s.meteredSweep() // it does what was due earlier
+				h.visitOnlyAt(warning)
 				nothingDue := s.meteredSweep()
 				u := s.meteredSweep().Minus(nothingDue)
 				if jobs := u.Queues["ingress"].Sends; u.Table.ReadUnits != c.reads || u.Table.WriteUnits != c.writes || jobs != c.jobs {
@@ -34,6 +40,22 @@ func TestCostOfSilence(t *testing.T) {
 			})
 		})
 	}
+}
+
+// visitOnlyAt replaces the household's next sweeps. Its turns depend on its random id, and could fall into a measurement.
+func (h *idleHousehold) visitOnlyAt(at time.Time) {
+	id := "skald/" + h.agent.Identity().Namespace().Hex()
+	next := core.DueOp(at, id)
+	items, err := table.QueryAll(h.s.ctx, h.s.bytes, table.Query{Partition: next.Key.Partition})
+	h.s.must(err)
+	for _, it := range items {
+		if strings.HasSuffix(it.Key.Sort, id) {
+			_, err := h.s.bytes.Write(h.s.ctx, table.Op{Action: table.Delete, Key: it.Key})
+			h.s.must(err)
+		}
+	}
+	_, err = h.s.bytes.Write(h.s.ctx, next)
+	h.s.must(err)
 }
 
 // meteredSweep returns the usage of one sweep and its jobs. It takes two hours, so the next sweep has a new process.

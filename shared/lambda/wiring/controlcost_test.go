@@ -111,7 +111,7 @@ func TestRequestsDoNotGrowWithTheFleet(t *testing.T) {
 	}
 }
 
-// Only forget may cost more among more customers.
+// Only forget may cost more among more customers. BenchmarkForget has customers who come and go.
 func BenchmarkControl(b *testing.B) {
 	for _, count := range []int{5_000, 50_000} {
 		c := openCustomers(b, count)
