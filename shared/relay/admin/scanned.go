@@ -9,6 +9,7 @@ import (
 	"blindpost/shared/relay/admission"
 	"blindpost/shared/relay/core"
 	"blindpost/shared/relay/mailbox"
+	"blindpost/shared/relay/quota"
 	"blindpost/shared/table"
 	"blindpost/shared/table/mem"
 )
@@ -41,7 +42,7 @@ type scannedTable struct {
 
 // isKept takes the key of an item, or the partition and the prefix of a query.
 func (s *scannedTable) isKept(k table.Key) bool {
-	if k.Partition == admission.Key("").Partition || strings.HasPrefix(k.Partition, core.ConnPartition) {
+	if k.Partition == admission.Key("").Partition || strings.HasPrefix(k.Partition, core.ConnPartition) || quota.IsDailyCount(k) {
 		return true
 	}
 	return slices.ContainsFunc(s.protocols, func(d core.Operated) bool { return d.DescribesPeers(k) })
