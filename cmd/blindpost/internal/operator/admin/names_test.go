@@ -24,17 +24,19 @@ func TestALabelThatIsGoneNeverNamesAStranger(t *testing.T) {
 	}
 }
 
-func TestAnIDWithoutItsProtocolDoesNotYieldToALabel(t *testing.T) {
+func TestAnIDWithoutItsProtocolIsNeverReadAsALabel(t *testing.T) {
 	r := startRelay(t, nil, "admission=ask")
 	connected, successor := skaldID("ab"), skaldID("cd")
 	r.group(connected)
 	for _, old := range []string{connected, skaldID("ef"), "agentknock/" + strings.Repeat("A", 26)} {
 		_, bare, _ := strings.Cut(old, "/")
-		r.want(0, "done", "admit", old)
-		r.want(0, "done", "admit", successor, "--label", bare)
-		r.wantCode(admin.CodeAmbiguous, "forget", bare, "--yes")
-		r.want(0, old+": done", "forget", old, "--yes")
-		r.want(0, successor, "show", bare) // a host's own key for a customer may have this form
+		for _, typed := range []string{strings.ToLower(bare), strings.ToUpper(bare)} {
+			r.want(0, "done", "admit", old)
+			r.want(0, "done", "admit", successor, "--label", typed)
+			r.want(0, old+": done", "forget", typed, "--yes")
+			r.wantCode(admin.CodeUnknownID, "forget", typed, "--yes")
+			r.want(0, successor+" ("+typed+")", "show", successor)
+		}
 	}
 }
 
