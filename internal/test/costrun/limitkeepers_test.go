@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"blindpost/internal/app/inbox"
+	"blindpost/internal/app/inbox/inboxtest"
 	"blindpost/internal/test/emulator/apigwtest"
 	"blindpost/internal/test/emulator/inprocess"
 	"blindpost/internal/test/skald/rawpeer"
@@ -261,6 +262,10 @@ func TestTheInboxBacksOffFromARefusedLiveMessage(t *testing.T) {
 		s.tasks.Go(func() { _, _ = in.Ask(ctx, question) }) // it is withdrawn
 		time.Sleep(time.Minute)
 		s.useUpQuota(in)
+		for range 25 { // live messages have a count of their own, which the computer shares with its phones
+			apps[0].send(s.ctx, inboxtest.Payload{Kind: "reading", Body: struct{}{}, Live: true})
+			time.Sleep(2 * time.Second)
+		}
 		withdraw()
 		got := s.percentOfADay()
 		s.t.Logf("it uses %.1f %% of the allowance", got)
