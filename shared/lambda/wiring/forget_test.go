@@ -70,12 +70,17 @@ func (o *oldSweeps) Write(ctx context.Context, op table.Op) (table.Item, error) 
 	return o.Table.Write(ctx, op)
 }
 
+type forgotten struct {
+	Code       string
+	SweepsLeft bool `json:"sweeps_left"`
+}
+
 // forget returns the result for the first customer.
-func (c *customers) forget() (result map[string]any) {
+func (c *customers) forget() forgotten {
 	c.tb.Helper()
 	out, err := c.stack.Invoke(wiring.Control, []byte(`{"do":"forget","ids":["`+numberedID(0)+`"]}`))
 	c.check(err)
-	var reply struct{ Results []map[string]any }
+	var reply struct{ Results []forgotten }
 	c.check(json.Unmarshal(out, &reply))
 	return reply.Results[0]
 }
@@ -84,8 +89,8 @@ func TestForgetErasesTheSweepsOnEveryPage(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := openCustomers(t, 1)
 		old := c.addOldSweeps(250, 76, func() { time.Sleep(time.Second) })
-		if got := c.forget(); got["code"] != nil || got["sweeps_left"] != nil || len(old.deleted) != 77 {
-			t.Errorf("forget = %v, and has deleted %d sweeps; want it done, and 77 deleted", got, len(old.deleted))
+		if got := c.forget(); got != (forgotten{}) || len(old.deleted) != 77 {
+			t.Errorf("forget = %+v, and has deleted %d sweeps; want it done, and 77 deleted", got, len(old.deleted))
 		}
 	})
 }
@@ -95,11 +100,11 @@ func TestForgetAnswersIfItCannotReadAllSweepsInTime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := openCustomers(t, 1)
 		c.addOldSweeps(50_000, 76, func() { time.Sleep(6 * time.Second) })
-		if got := c.forget(); got["code"] != nil || got["sweeps_left"] != true {
-			t.Errorf("forget = %v, want it done, with sweeps_left", got)
+		if got := c.forget(); got != (forgotten{SweepsLeft: true}) {
+			t.Errorf("forget = %+v, want it done, with sweeps_left", got)
 		}
-		if got := c.forget(); got["code"] != "unknown_id" {
-			t.Errorf("a second forget = %v, want unknown_id", got)
+		if got := c.forget(); got.Code != "unknown_id" {
+			t.Errorf("a second forget = %+v, want unknown_id", got)
 		}
 	})
 }
