@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"time"
 
+	"blindpost/internal/util/clock"
 	"blindpost/internal/util/rate"
 	"blindpost/internal/util/sometimes"
 	"blindpost/shared/gateway"
@@ -111,10 +112,15 @@ func (s *Sessions) open(ctx context.Context, p *Protocol, e gateway.ConnectEvent
 
 // enforceDeadline implements [Conn.OpenBy] for an accepted connection whose record is saved.
 func (s *Sessions) enforceDeadline(ctx context.Context, c *Conn, e gateway.ConnectEvent, res gateway.ConnectResult) (gateway.ConnectResult, error) {
-	switch {
-	case c.timeout == nil:
+	if c.timeout == nil {
 		return res, nil
-	case !s.env.Now().Before(c.timeout.At):
+	}
+	// If the clock has been set back by an hour since c.At, the deadline is an hour away, and a silent peer could stay for
+	// that long. Its time then counts from now.
+	now := s.env.Now()
+	c.timeout.At = clock.Bounded(c.At, now, 0).Add(c.timeout.At.Sub(c.At))
+	switch {
+	case !now.Before(c.timeout.At):
 		s.env.Observer.Refused(c.Dialect, "internal")
 		s.env.Log.WarnContext(ctx, "a connection has taken too long to open", "conn", c.ID)
 		return Refuse(http.StatusServiceUnavailable, "busy", "the relay is too slow at the moment", noRetryAfter), s.Disconnect(ctx, abnormalEnd(e))

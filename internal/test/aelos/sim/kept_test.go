@@ -47,4 +47,5 @@ var kept = []uint64{
 	1798197741201134,    // a Disconnect had failed, and its job was still to run
 	1798199543200029,    // the job that gives a seat had failed, and was to run again
 	772155,              // the model: a ping overtakes the hello
+	5952042487,          // a fault of the relay: the clock is set back during a Connect, and the hello is lost: TestClockIsSetBackDuringAConnect
 }
