@@ -12,8 +12,8 @@ import (
 )
 
 // These tests cover the jobs that belong to a connection. They name jobs by their stored kinds: "gone" takes the member
-// of a lost connection offline, "end" closes the connection and deletes its record, "pump" drains a backlog, and
-// "silent" checks whether a peer is still active.
+// of a lost connection offline, "end" closes the connection and deletes its record, "pump" drains a backlog,
+// "silent" checks whether a peer is still active, and "presence" announces a member again.
 
 func TestCloseGetsANewJobBeforeTheQueueGivesUp(t *testing.T) {
 	h := relaytest.NewPairedRelay(t)
@@ -32,7 +32,7 @@ func TestJobsForAnEndedConnectionQueueNoMore(t *testing.T) {
 	gone := h.Job("gone")
 	h.Disconnect(h.Phone)
 	relaytest.Want(t, "jobs", h.JobsOf(end)+h.JobsOf(gone), "")
-	relaytest.Want(t, "jobs of a second attempt, which cannot know", h.JobsOf(gone), "end")
+	relaytest.Want(t, "jobs of a second attempt, which cannot know", h.JobsOf(gone), "presence end")
 }
 
 // unopened has a job whose connection never opens.

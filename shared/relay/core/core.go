@@ -66,7 +66,7 @@ func New(env *Env, o Options) Core {
 		memory = &Memory{}
 	}
 
-	presence := &presence{protocols: protocols, members: members}
+	presence := &presence{env: env, protocols: protocols, jobs: jobs, members: members}
 	uptime := &Uptime{env: env}
 	sessions := &Sessions{
 		env: env, protocols: protocols, jobs: jobs, members: members, conns: conns, runtime: rt, presence: presence,
@@ -81,5 +81,6 @@ func New(env *Env, o Options) Core {
 	HandleJob(jobs, sessions.endJob)
 	HandleJob(jobs, sessions.drainJob)
 	HandleJob(jobs, groups.suspendedJob)
+	HandleJob(jobs, presence.repairJob)
 	return Core{env, protocols, jobs, members, conns, rt, memory, sessions, uptime, groups}
 }

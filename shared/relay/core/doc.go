@@ -17,7 +17,7 @@
 //   - [Runtime]: the steps of the core that differ between one process (local*.go) and Lambda
 //     (lambda*.go). One process also has a [Memory].
 //   - [Sessions]: the handler of a front's events (sessions.go), in the order of a connection's life:
-//     connect.go, join.go, presence.go, lost.go and leave.go.
+//     connect.go, join.go, presence*.go, lost.go and leave.go.
 //   - [Uptime]: when the relay itself was down, which does not count towards an expiry (uptime.go).
 //   - [Groups]: expiry and deletion (groups.go), the removal of members (removal.go), suspension
 //     (operator.go), the sweep (sweep.go, pool.go) and the start after a crash (recovery.go).
@@ -45,7 +45,8 @@
 // A handler may die between any two steps, or lose the answer to a write, and is then called again
 // with the same event or job. So each write is idempotent, or leaves an attribute by which a second
 // run knows to continue after it. What the first run told other members may be out of date, so the
-// second run announces the current state.
+// second run announces the current state. If another handler may delete the connection's record before
+// that run, a job does so instead (presence_repair.go).
 //
 // sometimes.True(cond, name) returns cond. It names a branch that only a race or a fault reaches, so
 // that the simulations can show that they reach it.

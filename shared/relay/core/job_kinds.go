@@ -21,11 +21,12 @@ const (
 	jobClosed    = "closed"    // record a close that was made while the table was down
 	jobSuspended = "suspended" // close the connections that a suspended group still has
 	jobDrain     = "pump"      // post the backlog of a connection's member
+	jobPresence  = "presence"  // announce a member again, in case a handler has left its presence wrong
 )
 
 // JobKinds lists the kinds of the core's jobs.
 func JobKinds() []string {
-	return []string{JobPush, jobLost, jobEnd, JobSilent, JobForget, jobSuspended, jobDrain, jobClosed}
+	return []string{JobPush, jobLost, jobEnd, JobSilent, JobForget, jobSuspended, jobDrain, jobClosed, jobPresence}
 }
 
 // lostBody names a connection that a post has found gone, and its member; see Sessions.lostJob.
@@ -58,6 +59,16 @@ type closedBody struct {
 }
 
 func (closedBody) Kind() string { return jobClosed }
+
+// presenceBody names a connection that has ended, and its member; see presence.repairJob.
+type presenceBody struct {
+	Group  string       `json:"g,omitempty"`
+	Member string       `json:"m,omitempty"`
+	Conn   gateway.Conn `json:"c,omitempty"`
+	Stale  staleEvent   `json:"s,omitempty"`
+}
+
+func (presenceBody) Kind() string { return jobPresence }
 
 // suspendedBody names a group that the operator has suspended; see Groups.Suspend.
 type suspendedBody struct {

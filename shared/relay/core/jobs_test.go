@@ -24,6 +24,8 @@ func TestJobBodiesKeepTheirKeys(t *testing.T) {
 	checkBody(t, "forget", `{"g":"group","m":"member","t":"token","p":1}`,
 		ForgetBody{Group: "group", Member: "member", Token: "token", Platform: push.Platform(1)})
 	checkBody(t, "closed", `{"c":"conn"}`, closedBody{Conn: "conn"})
+	checkBody(t, "presence", `{"g":"group","m":"member","c":"conn","s":1}`,
+		presenceBody{Group: "group", Member: "member", Conn: "conn", Stale: staleOnline})
 	checkBody(t, "suspended", `{"g":"group"}`, suspendedBody{Group: "group"})
 }
 

@@ -10,9 +10,12 @@ import (
 
 // presence tells the members of a group who is online. No lock orders the announcements of different processes: one
 // may announce "offline" for an old connection just after another has announced "online" for a new one. So each
-// handler reads the member again after its broadcast, and corrects what has become false.
+// handler reads the member again after its broadcast, and corrects what has become false. presence_repair.go covers a
+// handler that fails or dies before that.
 type presence struct {
+	env       *Env
 	protocols *Protocols
+	jobs      *Jobs
 	members   *Members
 }
 
@@ -38,26 +41,27 @@ func (p *presence) announceAndRead(ctx context.Context, group, key string, lastA
 		}
 	}
 	m := memberWithKey(all, key)
+	// A broadcast that fails for one member has reached the others, and may be out of date. So it is checked like any
+	// other, and its error is returned afterwards.
+	var failed error
 	for range retry.MaxAttempts { // no pause: the group has wrong information meanwhile
 		switch {
 		case m == nil && (lastAnnounced == nil || !lastAnnounced.hasConn()): // removed, and not believed to be online
-			return nil, nil
+			return nil, failed
 		case m == nil: // removed since it was announced as online
 			m = lastAnnounced
 			m.Conn = ""
 		case lastAnnounced != nil && m.hasConn() == lastAnnounced.hasConn(): // the group is up to date
-			return m, nil
+			return m, failed
 		}
-		if err := p.broadcast(ctx, d, m, all); err != nil {
-			return nil, err
-		}
+		failed = errors.Join(failed, p.broadcast(ctx, d, m, all))
 		lastAnnounced = m
 		all = nil // a correction reads the recipients again
 		if m, err = p.members.Get(ctx, group, key); err != nil {
-			return nil, err
+			return nil, errors.Join(failed, err)
 		}
 	}
-	return m, nil
+	return m, failed
 }
 
 // announceRemoved is announce for the removed member of c, which the group may believe to be online.
@@ -67,25 +71,6 @@ func (p *presence) announceRemoved(ctx context.Context, c *Conn) error {
 		return err
 	}
 	return p.announce(ctx, c.Group, c.Member, &Member{Group: c.Group, Key: c.Member, Generation: root.Generation, Conn: c.ID})
-}
-
-// repairAfterRefusal is called when an authentication is refused whose first run joined and died. That run may have
-// announced "online" after another handler's "offline", and did not live to correct it. The refused run announces
-// nothing, so the group would stay wrong. repairAfterRefusal locks the member itself.
-func (p *presence) repairAfterRefusal(ctx context.Context, c *Conn) error {
-	unlock, err := p.members.Lock(ctx, c.Group, c.Member)
-	if err != nil {
-		return err
-	}
-	defer unlock()
-	m, err := p.members.Get(ctx, c.Group, c.Member)
-	switch {
-	case err != nil || (m != nil && m.Conn == c.ID):
-		return err // the end of the connection will be announced
-	case m == nil:
-		return p.announceRemoved(ctx, c)
-	}
-	return p.announce(ctx, c.Group, c.Member, nil) // what the group believes is unknown
 }
 
 // broadcast tells the other members about m. It reads them if members is nil.

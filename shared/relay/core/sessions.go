@@ -71,7 +71,9 @@ func (s *Sessions) dispatchFrame(ctx context.Context, d Dialect, c *Conn, e gate
 		return res, err
 	}
 	if sometimes.True(joinedBefore && !c.Authenticated, "relay: an earlier run joined and this one is refused") {
-		if err := s.presence.repairAfterRefusal(ctx, c); err != nil {
+		// The earlier run may have announced "online" after another handler's "offline", and did not live to correct it.
+		// The refused run announces nothing, so the group would stay wrong.
+		if err := s.presence.repair(ctx, c); err != nil {
 			return res, err
 		}
 	}

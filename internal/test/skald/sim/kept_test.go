@@ -58,4 +58,5 @@ var kept = []uint64{
 	7009559,             // the model: an ONLINE expires during a drain, so OFFLINE comes twice
 	9040385,             // a limit: a stalled Auth posts AuthOk after the revocation, to a connection that was replaced twice
 	6045502163,          // a limit: the operator revokes a listed phone, which pairs again just before the next list: TestListAfterARevocation
+	5952045954,          // a late OFFLINE fails for one member, and jobs have deleted the record: TestStaleAnnouncementThatFailsForOne
 }
