@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"sync"
 	"time"
 
 	"blindpost/shared/gateway"
@@ -16,11 +15,33 @@ import (
 // post posts a message, and fails the test on an error.
 func (s *suite) post(id gateway.Conn, m gateway.Message) gateway.Outcome {
 	s.Helper()
-	out, err := s.Front.Post(s.Context(), id, m)
+	out, err := s.tryPost(id, m)
 	if err != nil {
 		s.Fatalf("failed to post: %v", err)
 	}
 	return out
+}
+
+func (s *suite) tryPost(id gateway.Conn, m gateway.Message) (gateway.Outcome, error) {
+	ctx, cancel := s.oneWait()
+	defer cancel()
+	return s.Front.Post(ctx, id, m)
+}
+
+// postOnceOpen posts from another goroutine, as early as the front allows.
+func (s *suite) postOnceOpen(id gateway.Conn, m gateway.Message) {
+	s.spawn(func() {
+		for !s.isOver() {
+			_, err := s.tryPost(id, m)
+			if errors.Is(err, gateway.ErrGone) {
+				continue
+			}
+			if err != nil && !s.isOver() {
+				s.Errorf("Post = %v, want nil or ErrGone", err)
+			}
+			return
+		}
+	})
 }
 
 func binary(s string) gateway.Message { return gateway.Message{Data: []byte(s)} }
@@ -46,40 +67,29 @@ func testPostBeforeConnectReturned(s *suite) {
 	p.want(false, "now")
 }
 
-// testFirstPost posts from another goroutine as early as the front allows.
 func testFirstPost(s *suite) {
-	var wg sync.WaitGroup
-	defer wg.Wait()
 	s.rec.OnConnect = func(_ context.Context, e gateway.ConnectEvent) (gateway.ConnectResult, error) {
-		wg.Go(func() {
-			for start := time.Now(); time.Since(start) < waitTimeout; {
-				_, err := s.Front.Post(context.Background(), e.Conn, binary("challenge"))
-				if err == nil {
-					return
-				}
-				if !errors.Is(err, gateway.ErrGone) {
-					s.Errorf("Post = %v, want nil or ErrGone", err)
-					return
-				}
-			}
-			s.Error("the connection never opened")
-		})
+		s.postOnceOpen(e.Conn, binary("challenge"))
 		return gateway.ConnectResult{}, nil
 	}
 	for range 20 {
 		s.dialOnly("/").want(false, "challenge")
 	}
+	s.spawned.Wait()
 }
 
 func testPostOrder(s *suite) {
 	p, id := s.dial("/")
 	const each, posters = 500, 3
-	var wg sync.WaitGroup
 	for g := range posters {
-		wg.Go(func() {
+		s.spawn(func() {
 			for i := range each {
-				if _, err := s.Front.Post(s.Context(), id, binary(fmt.Sprintf("%d %d", g, i))); err != nil {
-					s.Errorf("post: %v", err)
+				_, err := s.tryPost(id, binary(fmt.Sprintf("%d %d", g, i)))
+				if s.isOver() {
+					return
+				}
+				if err != nil {
+					s.Errorf("post %d of poster %d: %v", i, g, err)
 					return
 				}
 			}
@@ -100,7 +110,7 @@ func testPostOrder(s *suite) {
 		}
 		next[g]++
 	}
-	wg.Wait()
+	s.spawned.Wait()
 }
 
 func testPostContent(s *suite) {
@@ -171,7 +181,7 @@ func testCloseFlushes(s *suite) {
 // only after Disconnect.
 func (s *suite) wantGone(id gateway.Conn) {
 	s.Helper()
-	if _, err := s.Front.Post(s.Context(), id, binary("x")); !errors.Is(err, gateway.ErrGone) {
+	if _, err := s.tryPost(id, binary("x")); !errors.Is(err, gateway.ErrGone) {
 		s.Errorf("Post on an ended connection = %v, want ErrGone", err)
 	}
 	if err := s.Front.Close(s.Context(), id, gateway.CloseNormal, ""); !errors.Is(err, gateway.ErrGone) {
@@ -217,20 +227,18 @@ func testGoneWaitsForDisconnect(s *suite) {
 	if !s.KnowsEnds {
 		return
 	}
-	entered := make(chan struct{})
 	release := make(chan struct{})
 	s.rec.OnDisconnect = func(context.Context, gateway.DisconnectEvent) error {
-		close(entered)
-		<-release
+		s.blockUntil(release)
 		return nil
 	}
 	p, id := s.dial("/")
 	_ = p.ws.CloseNow()
-	<-entered
+	s.rec.Wait(s.T, "the start of Disconnect", func(es []Event) bool { return es[len(es)-1].Disconnect != nil })
 	if s.Front.Gone(id) {
 		s.Error("Gone during Disconnect = true, want false")
 	}
-	if _, err := s.Front.Post(s.Context(), id, binary("x")); !errors.Is(err, gateway.ErrGone) {
+	if _, err := s.tryPost(id, binary("x")); !errors.Is(err, gateway.ErrGone) {
 		s.Errorf("Post during Disconnect = %v, want ErrGone", err)
 	}
 	close(release)
@@ -239,15 +247,10 @@ func testGoneWaitsForDisconnect(s *suite) {
 
 // testFirstMessages checks that the messages in ConnectResult.First arrive before any that are posted.
 func testFirstMessages(s *suite) {
-	s.rec.OnConnect = func(ctx context.Context, e gateway.ConnectEvent) (gateway.ConnectResult, error) {
-		go func() {
-			for !s.FirstByJob {
-				_, err := s.Front.Post(context.WithoutCancel(ctx), e.Conn, binary("later"))
-				if err == nil {
-					return
-				}
-			}
-		}()
+	s.rec.OnConnect = func(_ context.Context, e gateway.ConnectEvent) (gateway.ConnectResult, error) {
+		if !s.FirstByJob {
+			s.postOnceOpen(e.Conn, binary("later"))
+		}
 		return gateway.ConnectResult{First: []gateway.Message{binary("first"), {Data: []byte("second"), Text: true}}}, nil
 	}
 	p, id := s.dial("/")
@@ -262,7 +265,7 @@ func testFirstMessages(s *suite) {
 func testCloseWhileHandling(s *suite) {
 	release := make(chan struct{})
 	s.rec.OnFrame = func(context.Context, gateway.FrameEvent) (gateway.FrameResult, error) {
-		<-release
+		s.blockUntil(release)
 		return gateway.FrameResult{}, nil
 	}
 	p, id := s.dial("/")
@@ -305,7 +308,7 @@ func testPostToLostPeer(s *suite) {
 	p, id := s.dial("/")
 	_ = p.ws.CloseNow()
 	for start := time.Now(); ; {
-		_, err := s.Front.Post(s.Context(), id, binary("anyone?"))
+		_, err := s.tryPost(id, binary("anyone?"))
 		if errors.Is(err, gateway.ErrGone) {
 			break
 		}
@@ -324,7 +327,7 @@ func testStat(s *suite) {
 	if err != nil {
 		s.Fatalf("stat: %v", err)
 	}
-	if d := first.ConnectedAt.Sub(before); d < -time.Second || d > waitTimeout {
+	if !isSince(first.ConnectedAt, before) {
 		s.Errorf("ConnectedAt = %v, want about %v", first.ConnectedAt, before)
 	}
 	if first.LastActiveAt.Before(first.ConnectedAt) {
@@ -347,7 +350,7 @@ func testStat(s *suite) {
 func testTooLarge(s *suite) {
 	s.needs(s.MaxMessage > 0)
 	p, id := s.dial("/")
-	if _, err := s.Front.Post(s.Context(), id, gateway.Message{Data: make([]byte, s.MaxMessage+1)}); !errors.Is(err, gateway.ErrTooLarge) {
+	if _, err := s.tryPost(id, gateway.Message{Data: make([]byte, s.MaxMessage+1)}); !errors.Is(err, gateway.ErrTooLarge) {
 		s.Errorf("Post of an oversized message = %v, want ErrTooLarge", err)
 	}
 	s.post(id, binary("still here"))

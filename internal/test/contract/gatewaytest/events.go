@@ -17,6 +17,11 @@ import (
 // This file tests the events that a front, the WebSocket server that holds the relay's connections,
 // passes to its handler. s.rec is that handler: it records the events and checks their order.
 
+// isSince reports whether a front's timestamp lies between start and now, within a second.
+func isSince(at, start time.Time) bool {
+	return !at.Before(start.Add(-time.Second)) && !at.After(time.Now().Add(time.Second))
+}
+
 func testConnectEvent(s *suite) {
 	before := time.Now()
 	if s.Header == nil {
@@ -36,7 +41,7 @@ func testConnectEvent(s *suite) {
 		s.Errorf("query is %v, want q=1, q=2 and a space for r", e.Query)
 	case e.Header.Get("X-Suite") != "a value":
 		s.Errorf("header is %v, want it to include X-Suite", e.Header)
-	case e.At.Before(before.Add(-time.Second)) || e.At.After(time.Now().Add(time.Second)):
+	case !isSince(e.At, before):
 		s.Errorf("the event's time is %v, want about %v", e.At, before)
 	}
 }
@@ -80,7 +85,7 @@ func testRefusal(s *suite) {
 	if s.RefusalBody && (body != "too fast" || res.Header.Get("Retry-After") != "17" || res.Header.Get("Content-Type") != "text/plain") {
 		s.Errorf("answer is %q with %v, want the handler's body and headers", body, res.Header)
 	}
-	if _, err := s.Front.Post(s.Context(), id, gateway.Message{Data: []byte("x")}); !errors.Is(err, gateway.ErrGone) {
+	if _, err := s.tryPost(id, gateway.Message{Data: []byte("x")}); !errors.Is(err, gateway.ErrGone) {
 		s.Errorf("post to a refused connection: %v, want ErrGone", err)
 	}
 	// Once a later connection is open, any Disconnect of the refused ones would have arrived.
@@ -132,6 +137,7 @@ func testFrameContent(s *suite) {
 	s.rec.OnConnect = func(context.Context, gateway.ConnectEvent) (gateway.ConnectResult, error) {
 		return gateway.ConnectResult{ReadLimit: 1 << 20}, nil
 	}
+	before := time.Now()
 	p, id := s.dial("/")
 	cs := contents()
 	for _, c := range cs {
@@ -153,8 +159,8 @@ func testFrameContent(s *suite) {
 		s.Errorf("the handler got %q, text %v, want an empty message, text %v", f.Data, f.Text, !s.Base64)
 	}
 	for i, f := range got {
-		if age := time.Since(f.At); age < -time.Second || age > waitTimeout {
-			s.Errorf("frame %d came at %v, want a recent time", i, f.At)
+		if !isSince(f.At, before) {
+			s.Errorf("frame %d came at %v, want a time between %v and now", i, f.At, before)
 		}
 	}
 }
@@ -165,7 +171,7 @@ func testParallel(s *suite) {
 	release := make(chan struct{})
 	s.rec.OnFrame = func(_ context.Context, e gateway.FrameEvent) (gateway.FrameResult, error) {
 		if string(e.Data) == "block" {
-			<-release
+			s.blockUntil(release)
 		}
 		return gateway.FrameResult{}, nil
 	}
@@ -218,7 +224,7 @@ func testDisconnectLast(s *suite) {
 	s.needs(s.KnowsEnds)
 	release := make(chan struct{})
 	s.rec.OnFrame = func(context.Context, gateway.FrameEvent) (gateway.FrameResult, error) {
-		<-release
+		s.blockUntil(release)
 		return gateway.FrameResult{}, nil
 	}
 	p, id := s.dial("/")

@@ -64,7 +64,7 @@ func testDefaultReadLimit(s *suite) {
 	const size = 64 << 20
 	p.readOn()
 	// The front may close before all of it is written.
-	go func() { _ = p.trySend(false, make([]byte, size)) }()
+	s.spawn(func() { _ = p.trySend(false, make([]byte, size)) })
 	frames := s.rec.WaitFrames(s.T, id, 1)
 	if !frames[0].Oversize || frames[0].Data != nil {
 		s.Errorf("frame says oversize %v, %d bytes of data, want oversize without data", frames[0].Oversize, len(frames[0].Data))

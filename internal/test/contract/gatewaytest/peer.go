@@ -1,12 +1,10 @@
 package gatewaytest
 
 import (
-	"context"
 	"encoding/base64"
 	"errors"
 	"io"
 	"net/http"
-	"testing"
 
 	"github.com/coder/websocket"
 
@@ -16,10 +14,8 @@ import (
 
 // peer is the client side of one connection.
 type peer struct {
-	t      *testing.T
-	ws     *websocket.Conn
-	ctx    context.Context
-	base64 bool
+	t  *suite
+	ws *websocket.Conn
 }
 
 // dial opens a connection that must be accepted, and returns its id.
@@ -33,21 +29,21 @@ func (s *suite) dial(pathAndQuery string) (*peer, gateway.Conn) {
 // dialOnly is dial for tests that know the id otherwise.
 func (s *suite) dialOnly(pathAndQuery string) *peer {
 	s.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), waitTimeout)
-	s.Cleanup(cancel)
+	ctx, cancel := s.oneWait()
+	defer cancel()
 	ws, _, err := websocket.Dial(ctx, s.URL+pathAndQuery, s.dialOptions())
 	if err != nil {
 		s.Fatalf("failed to dial: %v", err)
 	}
 	ws.SetReadLimit(-1)
 	s.Cleanup(func() { _ = ws.CloseNow() })
-	return &peer{t: s.T, ws: ws, ctx: ctx, base64: s.Base64}
+	return &peer{t: s, ws: ws}
 }
 
 // dialRefused expects a refusal and returns it with its body.
 func (s *suite) dialRefused(pathAndQuery string) (*http.Response, string) {
 	s.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), waitTimeout)
+	ctx, cancel := s.oneWait()
 	defer cancel()
 	ws, res, err := websocket.Dial(ctx, s.URL+pathAndQuery, s.dialOptions())
 	if err == nil {
@@ -69,19 +65,23 @@ func (p *peer) send(text bool, data []byte) {
 }
 
 func (p *peer) trySend(text bool, data []byte) error {
+	ctx, cancel := p.t.oneWait()
+	defer cancel()
 	switch {
 	case text:
-		return textframes.Write(p.ctx, p.ws, data)
-	case p.base64:
-		return textframes.Write(p.ctx, p.ws, base64.StdEncoding.AppendEncode(nil, data))
+		return textframes.Write(ctx, p.ws, data)
+	case p.t.Base64:
+		return textframes.Write(ctx, p.ws, base64.StdEncoding.AppendEncode(nil, data))
 	}
-	return p.ws.Write(p.ctx, websocket.MessageBinary, data)
+	return p.ws.Write(ctx, websocket.MessageBinary, data)
 }
 
 // read returns the next message, and whether it came as text.
 func (p *peer) read() (text bool, data []byte) {
 	p.t.Helper()
-	kind, data, err := p.ws.Read(p.ctx)
+	ctx, cancel := p.t.oneWait()
+	defer cancel()
+	kind, data, err := p.ws.Read(ctx)
 	if err != nil {
 		p.t.Fatalf("failed to read: %v", err)
 	}
@@ -92,7 +92,7 @@ func (p *peer) read() (text bool, data []byte) {
 func (p *peer) want(text bool, data string) {
 	p.t.Helper()
 	gotText, got := p.read()
-	if !text && p.base64 {
+	if !text && p.t.Base64 {
 		gotText = !gotText
 		got, _ = base64.StdEncoding.AppendDecode(nil, got) // invalid input fails the comparison
 	}
@@ -105,12 +105,14 @@ func (p *peer) want(text bool, data string) {
 // said.
 func (p *peer) wantClose() websocket.CloseError {
 	p.t.Helper()
-	_, data, err := p.ws.Read(p.ctx)
+	ctx, cancel := p.t.oneWait()
+	defer cancel()
+	_, data, err := p.ws.Read(ctx)
 	if err == nil {
 		p.t.Fatalf("got %.40q, want a close frame", data)
 	}
 	var ce websocket.CloseError
-	if !errors.As(err, &ce) && p.ctx.Err() != nil {
+	if !errors.As(err, &ce) && ctx.Err() != nil {
 		p.t.Fatal("the connection was not closed")
 	}
 	return ce
@@ -118,11 +120,11 @@ func (p *peer) wantClose() websocket.CloseError {
 
 // readOn keeps reading in the background, so that pings are answered.
 func (p *peer) readOn() {
-	go func() {
+	p.t.spawn(func() {
 		for {
-			if _, _, err := p.ws.Read(p.ctx); err != nil {
+			if _, _, err := p.ws.Read(p.t.Context()); err != nil {
 				return
 			}
 		}
-	}()
+	})
 }

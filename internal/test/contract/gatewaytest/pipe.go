@@ -52,7 +52,7 @@ func testPipe(s *suite) {
 		if frames := s.rec.WaitFrames(s.T, id, 1); len(frames) != 1 {
 			s.Errorf("the handler has seen %d frames of %s, want 1", len(frames), id)
 		}
-		if _, err := s.Front.Post(s.Context(), id, binary("in between")); !errors.Is(err, gateway.ErrGone) {
+		if _, err := s.tryPost(id, binary("in between")); !errors.Is(err, gateway.ErrGone) {
 			s.Errorf("Post to a side of a pipe = %v, want ErrGone", err)
 		}
 	}

@@ -171,20 +171,33 @@ func (r *Recorder) Wait(t testing.TB, what string, ok func([]Event) bool) []Even
 	}
 }
 
+// collect waits until add has taken at least n values from the events. The timeout is for each next value, because
+// hundreds of them can take any time on a busy machine.
+func collect[T any](t testing.TB, r *Recorder, what string, n int, add func([]T, Event) []T) (got []T) {
+	t.Helper()
+	for next := min(1, n); ; next = len(got) + 1 {
+		r.Wait(t, fmt.Sprintf("%s %d of %d", what, next, n), func(es []Event) bool {
+			got = nil
+			for _, e := range es {
+				got = add(got, e)
+			}
+			return len(got) >= next
+		})
+		if len(got) >= n {
+			return got
+		}
+	}
+}
+
 // WaitConnects waits for n accepted connections and returns their ids in order.
 func (r *Recorder) WaitConnects(t testing.TB, n int) []gateway.Conn {
 	t.Helper()
-	var ids []gateway.Conn
-	r.Wait(t, "connect", func(es []Event) bool {
-		ids = nil
-		for _, e := range es {
-			if e.Connect != nil && r.accepted(e.Conn) {
-				ids = append(ids, e.Conn)
-			}
+	return collect(t, r, "connect", n, func(ids []gateway.Conn, e Event) []gateway.Conn {
+		if e.Connect != nil && r.accepted(e.Conn) {
+			return append(ids, e.Conn)
 		}
-		return len(ids) >= n
+		return ids
 	})
-	return ids
 }
 
 func (r *Recorder) accepted(c gateway.Conn) bool {
@@ -196,34 +209,24 @@ func (r *Recorder) accepted(c gateway.Conn) bool {
 // WaitFrames waits for n frames of a connection.
 func (r *Recorder) WaitFrames(t testing.TB, c gateway.Conn, n int) []gateway.FrameEvent {
 	t.Helper()
-	var frames []gateway.FrameEvent
-	r.Wait(t, "frame", func(es []Event) bool {
-		frames = nil
-		for _, e := range es {
-			if e.Conn == c && e.Frame != nil {
-				frames = append(frames, *e.Frame)
-			}
+	return collect(t, r, "frame", n, func(frames []gateway.FrameEvent, e Event) []gateway.FrameEvent {
+		if e.Conn == c && e.Frame != nil {
+			return append(frames, *e.Frame)
 		}
-		return len(frames) >= n
+		return frames
 	})
-	return frames
 }
 
 // WaitMarks waits until n posted messages of a connection are confirmed as delivered, and returns
 // their marks (gateway.Message.Mark) in the order of confirmation.
 func (r *Recorder) WaitMarks(t testing.TB, c gateway.Conn, n int) []uint64 {
 	t.Helper()
-	var marks []uint64
-	r.Wait(t, "confirmation", func(es []Event) bool {
-		marks = nil
-		for _, e := range es {
-			if e.Conn == c && e.Confirmed != nil {
-				marks = append(marks, e.Confirmed.Marks...)
-			}
+	return collect(t, r, "confirmation", n, func(marks []uint64, e Event) []uint64 {
+		if e.Conn == c && e.Confirmed != nil {
+			return append(marks, e.Confirmed.Marks...)
 		}
-		return len(marks) >= n
+		return marks
 	})
-	return marks
 }
 
 // WaitDisconnect waits until the Disconnect of a connection has returned.

@@ -8,7 +8,9 @@
 package gatewaytest
 
 import (
+	"context"
 	"net/http"
+	"sync"
 	"testing"
 
 	"github.com/coder/websocket"
@@ -99,10 +101,7 @@ func Run(t *testing.T, open Open) {
 		{"a pipe needs a connection that was accepted as a side", testPipeNotAccepted},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			s := &suite{T: t, rec: NewRecorder()}
-			s.Harness = open(t, s.rec)
-			t.Cleanup(func() { s.rec.Check(t) })
-			c.run(s)
+			c.run(newSuite(t, open))
 		})
 	}
 }
@@ -112,6 +111,47 @@ type suite struct {
 	*testing.T
 	Harness
 	rec *Recorder
+
+	mu      sync.Mutex // orders spawn and the end of the test
+	spawned sync.WaitGroup
+}
+
+func newSuite(t *testing.T, open Open) *suite {
+	s := &suite{T: t, rec: NewRecorder()}
+	s.Harness = open(t, s.rec)
+	t.Cleanup(func() {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		s.spawned.Wait()
+		s.rec.Check(t)
+	})
+	return s
+}
+
+// spawn runs f in a goroutine that does not outlive the test, in which it could only panic and hide why the test has
+// failed. f must return once s.Context is done.
+func (s *suite) spawn(f func()) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if !s.isOver() {
+		s.spawned.Go(f)
+	}
+}
+
+// isOver reports whether the test has ended. An error that a goroutine gets then is caused by that end.
+func (s *suite) isOver() bool { return s.Context().Err() != nil }
+
+// blockUntil holds up a handler until release is closed, or the test has failed before it could close it.
+func (s *suite) blockUntil(release <-chan struct{}) {
+	select {
+	case <-release:
+	case <-s.Context().Done():
+	}
+}
+
+// oneWait returns the context for one call that may block. A limit for a whole test would depend on the machine's load.
+func (s *suite) oneWait() (context.Context, context.CancelFunc) {
+	return context.WithTimeout(s.Context(), waitTimeout)
 }
 
 // needs skips a test that this front cannot pass by its nature.
