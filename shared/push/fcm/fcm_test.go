@@ -5,15 +5,19 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"net"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"go.uber.org/goleak"
 
 	"blindpost/internal/test/emulator/pushtest"
+	"blindpost/internal/test/util/memnet"
 	"blindpost/internal/util/textfile/textfiletest"
 	"blindpost/shared/push"
 	"blindpost/shared/push/fcm"
@@ -32,9 +36,15 @@ type setup struct {
 
 func newSetup(t *testing.T) *setup {
 	t.Helper()
+	return newSetupOn(t, nil, nil)
+}
+
+// newSetupOn is newSetup for the network of a listener and its dial function. Both are nil for loopback.
+func newSetupOn(t *testing.T, l net.Listener, dial push.Dial) *setup {
+	t.Helper()
 	s := &setup{}
 	var err error
-	s.google, err = pushtest.NewFCM(func() time.Time { return time.Now().Add(time.Duration(s.googleOffset.Load())) })
+	s.google, err = pushtest.NewFCMOn(l, func() time.Time { return time.Now().Add(time.Duration(s.googleOffset.Load())) })
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -43,7 +53,7 @@ func newSetup(t *testing.T) *setup {
 		t.Fatal(err)
 	}
 	s.Sender, err = fcm.New(fcm.Options{
-		Account: account, URL: s.google.URL(), RootCAs: s.google.Roots(), Log: slog.New(slog.NewTextHandler(&s.log, nil)),
+		Account: account, URL: s.google.URL(), RootCAs: s.google.Roots(), Dial: dial, Log: slog.New(slog.NewTextHandler(&s.log, nil)),
 		Now: func() time.Time { return time.Now().Add(time.Duration(s.offset.Load())) },
 	})
 	if err != nil {
@@ -297,24 +307,27 @@ func TestReadAccount(t *testing.T) {
 	}
 }
 
+// The test runs on fake time, so a push times out only if it is stuck, and not because the machine is busy.
 func TestABurstAboveTheStreamsOfAConnection(t *testing.T) {
-	s := newSetup(t)
-	s.google.Forget()
-	s.google.Inject(func() pushtest.Fault { return pushtest.Fault{Delay: 20 * time.Millisecond} })
-	n := wake(t, push.Skald, phone, push.DeviceToken)
-	var failed atomic.Int64
-	var all sync.WaitGroup
-	for range 5000 {
-		all.Go(func() {
-			if s.Send(t.Context(), n) != nil {
-				failed.Add(1)
-			}
-		})
-	}
-	all.Wait()
-	if failed.Load() > 0 || s.google.Conns() > 8 {
-		t.Errorf("%d pushes failed, over %d connections, want 0 over at most 8", failed.Load(), s.google.Conns())
-	}
+	synctest.Test(t, func(t *testing.T) {
+		network := memnet.Listen()
+		s := newSetupOn(t, network, network.Dial)
+		s.google.Forget()
+		s.google.Inject(func() pushtest.Fault { return pushtest.Fault{Delay: 20 * time.Millisecond} })
+		n := wake(t, push.Skald, phone, push.DeviceToken)
+		errs := make([]error, 5000)
+		var all sync.WaitGroup
+		for i := range errs {
+			all.Go(func() { errs[i] = s.Send(t.Context(), n) })
+		}
+		all.Wait()
+		if failed := slices.DeleteFunc(errs, func(err error) bool { return err == nil }); len(failed) > 0 {
+			t.Errorf("%d pushes failed, want 0; one of them: %v", len(failed), failed[0])
+		}
+		if got := s.google.Conns(); got > 8 {
+			t.Errorf("the pushes took %d connections, want at most 8", got)
+		}
+	})
 }
 
 func TestWakesOfAgentknockAreNotThrottled(t *testing.T) {
