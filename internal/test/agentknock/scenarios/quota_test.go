@@ -88,7 +88,7 @@ func TestQuota_StoredBytesAndDay(t *testing.T) {
 		c.publish(m.ID, newID())
 		refused(c, m.ID, newID(), "CAPACITY_EXCEEDED", 30*time.Second)
 		q, err := w.operator().Quota(t.Context(), admin.Request{ID: device.group()})
-		const want = "[{members 1 0} {connections 1 0} {stored-bytes 84 84} {messages-per-day 2 3} {bytes-per-day 56 0}]"
+		const want = "[{members 1 0 0} {connections 1 0 0} {stored-bytes 84 84 0} {messages-per-day 2 3 0} {bytes-per-day 56 0 0}]"
 		if got := fmt.Sprint(q.Use); err != nil || got != want {
 			t.Errorf("Quota reports the use %s, %v, want %s", got, err, want)
 		}
