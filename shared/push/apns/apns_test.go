@@ -6,7 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"net"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -17,6 +17,7 @@ import (
 	"go.uber.org/goleak"
 
 	"blindpost/internal/test/emulator/pushtest"
+	"blindpost/internal/test/util/memnet"
 	"blindpost/internal/util/textfile/textfiletest"
 	"blindpost/shared/push"
 	"blindpost/shared/push/apns"
@@ -546,37 +547,29 @@ func TestGoAway(t *testing.T) {
 	t.Logf("%d connections", s.production.Conns())
 }
 
+// The test runs on fake time, so a push times out only if it is stuck, and not because the machine is busy.
 func TestABurstAboveTheStreamsOfAConnection(t *testing.T) {
 	for _, c := range []struct{ streams, pushes int }{{1, 3}, {1, 100}, {10, 500}, {250, 2000}} {
 		t.Run(fmt.Sprintf("%d pushes over %d streams", c.pushes, c.streams), func(t *testing.T) {
-			var apple *pushtest.APNs
-			s := newSetup(t, func(o *apns.Options) {
-				var err error
-				if apple, err = pushtest.NewThrottledAPNs(&o.Key.PublicKey, c.streams); err != nil {
-					t.Fatal(err)
+			synctest.Test(t, func(t *testing.T) {
+				s, apple := newSetupInMemory(t, c.streams, 0)
+				apple.Inject(func() pushtest.Fault { return pushtest.Fault{Delay: time.Millisecond} })
+				n := wake(t, phone)
+				for _, connection := range []string{"a new", "an open"} {
+					errs := make([]error, c.pushes)
+					var all sync.WaitGroup
+					for i := range errs {
+						all.Go(func() { errs[i] = s.Send(t.Context(), n) })
+					}
+					all.Wait()
+					if failed := slices.DeleteFunc(errs, func(err error) bool { return err == nil }); len(failed) > 0 {
+						t.Fatalf("on %s connection, %d pushes failed, want 0; one of them: %v", connection, len(failed), failed[0])
+					}
+					if got := len(apple.Sent()); got != c.pushes {
+						t.Fatalf("on %s connection, %d pushes arrived, want %d", connection, got, c.pushes)
+					}
 				}
-				o.URLs[apns.Production] = apple.URL()
-				o.RootCAs = apple.Roots()
 			})
-			defer apple.Close()
-			apple.Install(phone)
-			apple.Inject(func() pushtest.Fault { return pushtest.Fault{Delay: time.Millisecond} })
-			n := wake(t, phone)
-			for _, connection := range []string{"a new", "an open"} {
-				var failed atomic.Int64
-				var all sync.WaitGroup
-				for range c.pushes {
-					all.Go(func() {
-						if s.Send(t.Context(), n) != nil {
-							failed.Add(1)
-						}
-					})
-				}
-				all.Wait()
-				if got := len(apple.Sent()); failed.Load() > 0 || got != c.pushes {
-					t.Fatalf("on %s connection, %d pushes failed and %d arrived", connection, failed.Load(), got)
-				}
-			}
 		})
 	}
 }
@@ -674,31 +667,34 @@ func TestReadKey(t *testing.T) {
 	}
 }
 
-// pipeListener is an in-memory listener, which works in a synctest bubble.
-// Like a real one, it may be closed twice.
-type pipeListener struct {
-	conns chan net.Conn
-	close func()
-}
-
-func newPipeListener() pipeListener {
-	conns := make(chan net.Conn)
-	return pipeListener{conns: conns, close: sync.OnceFunc(func() { close(conns) })}
-}
-
-func (r pipeListener) Accept() (net.Conn, error) {
-	c, ok := <-r.conns
-	if !ok {
-		return nil, net.ErrClosed
+// newSetupInMemory returns a sender for a synctest bubble, and the mock of both its environments, which knows the phone.
+// streams limits the streams of a connection, and idle is the sender's option. For both, 0 is the default.
+func newSetupInMemory(t *testing.T, streams int, idle time.Duration) (*apns.Sender, *pushtest.APNs) {
+	t.Helper()
+	text, public, err := pushtest.APNsKey()
+	if err != nil {
+		t.Fatal(err)
 	}
-	return c, nil
-}
-func (r pipeListener) Close() error { r.close(); return nil }
-func (pipeListener) Addr() net.Addr { return &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1), Port: 443} }
-func (r pipeListener) dial(context.Context, string, string) (net.Conn, error) {
-	client, server := net.Pipe()
-	r.conns <- server
-	return client, nil
+	key, err := apns.ReadKey(text)
+	if err != nil {
+		t.Fatal(err)
+	}
+	network := memnet.Listen()
+	apple, err := pushtest.NewThrottledAPNs(network, public, streams)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(apple.Close)
+	apple.Install(phone)
+	s, err := apns.New(apns.Options{
+		Key: key, KeyID: apple.KeyID, TeamID: apple.TeamID, Topic: apple.Topic, URLs: [2]string{apple.URL(), apple.URL()},
+		RootCAs: apple.Roots(), Dial: network.Dial, Idle: idle,
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(s.CloseIdle)
+	return s, apple
 }
 
 // A Lambda process that was frozen for a long time has a dead connection, so an idle connection
@@ -706,27 +702,7 @@ func (r pipeListener) dial(context.Context, string, string) (net.Conn, error) {
 func TestConnectionsThatAreIdle(t *testing.T) {
 	for idle, want := range map[time.Duration]int{0: 1, 20 * time.Second: 2} {
 		synctest.Test(t, func(t *testing.T) {
-			text, public, err := pushtest.APNsKey()
-			if err != nil {
-				t.Fatal(err)
-			}
-			key, err := apns.ReadKey(text)
-			if err != nil {
-				t.Fatal(err)
-			}
-			network := newPipeListener()
-			apple, err := pushtest.NewAPNsOn(network, public, time.Now)
-			if err != nil {
-				t.Fatal(err)
-			}
-			apple.Install(phone)
-			s, err := apns.New(apns.Options{
-				Key: key, KeyID: apple.KeyID, TeamID: apple.TeamID, Topic: apple.Topic, URLs: [2]string{apple.URL(), apple.URL()},
-				RootCAs: apple.Roots(), Dial: network.dial, Idle: idle,
-			})
-			if err != nil {
-				t.Fatal(err)
-			}
+			s, apple := newSetupInMemory(t, 0, idle)
 			for range 2 {
 				if err := s.Send(t.Context(), wake(t, phone)); err != nil {
 					t.Error(err)
@@ -736,8 +712,6 @@ func TestConnectionsThatAreIdle(t *testing.T) {
 			if n := apple.Conns(); n != want {
 				t.Errorf("idle for %v: %d connections, want %d", idle, n, want)
 			}
-			s.CloseIdle()
-			apple.Close()
 		})
 	}
 }

@@ -66,10 +66,10 @@ func NewAPNsOn(l net.Listener, key *ecdsa.PublicKey, now func() time.Time) (*APN
 	return newAPNs(l, key, now, 0)
 }
 
-// NewThrottledAPNs is NewAPNs for connections with few streams. Apple allows one until it has seen a
+// NewThrottledAPNs is NewAPNsOn for connections with few streams. Apple allows one until it has seen a
 // valid provider token, and later as many as its load permits.
-func NewThrottledAPNs(key *ecdsa.PublicKey, streams int) (*APNs, error) {
-	return newAPNs(nil, key, nil, streams)
+func NewThrottledAPNs(l net.Listener, key *ecdsa.PublicKey, streams int) (*APNs, error) {
+	return newAPNs(l, key, nil, streams)
 }
 
 func newAPNs(l net.Listener, key *ecdsa.PublicKey, now func() time.Time, streams int) (*APNs, error) {
