@@ -25,7 +25,7 @@
 //     connection is closed, because the last event that the peer got may be out of date.
 //   - "apigw.first" posts the first messages. It may run twice; a late one finds the connection
 //     authenticated and posts nothing.
-//   - "push" and the jobs of dialects have no group.
+//   - "push", "presence" and the jobs of dialects have no group.
 //
 // # One queue
 //
