@@ -26,6 +26,8 @@ type goTest struct {
 type result struct {
 	ended []ending
 	times map[string]time.Duration // of the top-level tests
+	// unfinished counts the tests that have begun and not ended, because the process has died.
+	unfinished int
 	// crash has the output of a failure that belongs to no test, such as a goroutine's panic, a timeout or an error of the compiler.
 	crash string
 }
@@ -70,17 +72,25 @@ func (g goTest) execute(goCommand string) result {
 	cmd.Env = append(os.Environ(), g.environment()...)
 	events, err := cmd.CombinedOutput()
 	r, rest := parse(events)
-	if err != nil && !slices.ContainsFunc(r.ended, func(e ending) bool { return e.failed }) {
+	if err != nil && !r.testsExplainFailure() {
 		r.crash = rest + err.Error() + "\n"
 	}
 	return r
+}
+
+// testsExplainFailure reports whether the failed tests are all that went wrong. If the process has died, one of them must
+// have the panic.
+func (r result) testsExplainFailure() bool {
+	return slices.ContainsFunc(r.ended, func(e ending) bool {
+		return e.failed && (r.unfinished == 0 || strings.Contains(e.output, "\npanic: "))
+	})
 }
 
 // parse reads the events of go test -json. rest is the output that belongs to no test that has ended.
 func parse(events []byte) (r result, rest string) {
 	r.times = map[string]time.Duration{}
 	outputs := map[string][]byte{}
-	failedBelow := map[string]bool{}
+	failedBelow := map[string]int{} // the index in r.ended of a test's last failed subtest
 	var order []string
 	for line := range bytes.Lines(events) {
 		var e struct {
@@ -97,20 +107,26 @@ func parse(events []byte) (r result, rest string) {
 		if !strings.HasPrefix(e.Output, "=== ") {
 			outputs[e.Test] = append(outputs[e.Test], e.Output...)
 		}
+		if e.Action == "run" {
+			r.unfinished++
+		}
 		if e.Test == "" || !slices.Contains([]string{"pass", "fail", "skip"}, e.Action) {
 			continue
 		}
-		if e.Action != "skip" {
-			end := ending{test: e.Test, failed: e.Action == "fail" && !failedBelow[e.Test]}
-			if end.failed {
-				end.output = string(outputs[e.Test])
-			}
-			r.ended = append(r.ended, end)
-		}
-		if e.Action == "fail" {
+		r.unfinished--
+		subtest, hasFailedSubtest := failedBelow[e.Test]
+		switch {
+		case hasFailedSubtest:
+			// The parent's output has the panic of a subtest, and often the log of a relay that the subtests share.
+			r.ended[subtest].output += string(outputs[e.Test])
+			r.ended = append(r.ended, ending{test: e.Test})
+		case e.Action == "fail":
 			for parent, _, ok := strings.CutLast(e.Test, "/"); ok; parent, _, ok = strings.CutLast(parent, "/") {
-				failedBelow[parent] = true
+				failedBelow[parent] = len(r.ended)
 			}
+			r.ended = append(r.ended, ending{test: e.Test, failed: true, output: string(outputs[e.Test])})
+		case e.Action == "pass":
+			r.ended = append(r.ended, ending{test: e.Test})
 		}
 		top, _, _ := strings.Cut(e.Test, "/")
 		r.times[top] += time.Duration(e.Elapsed * float64(time.Second)) // a test's own time leaves out its parallel subtests

@@ -31,6 +31,19 @@ func TestRare(t *testing.T) {
 	"sound/sound_test.go":     "package sound\nimport \"testing\"\nfunc TestSound(t *testing.T) {}",
 	"crash/crash_test.go":     "package crash\nimport \"testing\"\nfunc TestCrash(t *testing.T) { go panic(\"planted\"); select {} }",
 	"invalid/invalid_test.go": "package invalid\nvar _ = missing",
+	// go test gives the panic of a subtest to its parent.
+	"subtest/subtest_test.go": `package subtest
+import "testing"
+func TestParent(t *testing.T) {
+	t.Run("paused", func(t *testing.T) { t.Parallel() })
+	t.Run("sub", func(t *testing.T) { panic("planted") })
+}`,
+	"both/both_test.go": `package both
+import "testing"
+func TestParent(t *testing.T) {
+	t.Run("fails", func(t *testing.T) { t.Fail() })
+	t.Run("crashes", func(t *testing.T) { go panic("planted"); select {} })
+}`,
 }
 
 // soakModule gives each of the module's packages a number of turns, and returns the report.
@@ -74,6 +87,23 @@ func TestARareFailureHasItsRateAndItsCommand(t *testing.T) {
 func TestAFailureOutsideATestCounts(t *testing.T) {
 	passed, report := soakModule(t, 1, "./crash", "./invalid")
 	for _, want := range []string{"panic: planted", "undefined: missing", "./crash outside a test: 1 of 1", "./invalid outside a test: 1 of 1"} {
+		if passed || !strings.Contains(report, want) {
+			t.Errorf("passed = %v, want a failure with %q:\n%s", passed, want, report)
+		}
+	}
+}
+
+// A rare failure may not come again, so its first output must have the cause.
+func TestThePanicOfASubtestIsPrinted(t *testing.T) {
+	passed, report := soakModule(t, 1, "./subtest")
+	if passed || !strings.Contains(report, "panic: planted") || !strings.Contains(report, " 1 kinds of failure") {
+		t.Errorf("passed = %v, want one kind of failure, with its panic:\n%s", passed, report)
+	}
+}
+
+func TestAFailedTestHidesNoCrash(t *testing.T) {
+	passed, report := soakModule(t, 1, "./both")
+	for _, want := range []string{"panic: planted", "./both outside a test: 1 of 1", "./both TestParent/fails: 1 of 1"} {
 		if passed || !strings.Contains(report, want) {
 			t.Errorf("passed = %v, want a failure with %q:\n%s", passed, want, report)
 		}
