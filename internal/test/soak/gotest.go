@@ -68,7 +68,7 @@ func (g goTest) String() string {
 }
 
 func (g goTest) execute(goCommand string) result {
-	cmd := exec.Command(goCommand, append([]string{"test", "-json"}, g.arguments()...)...)
+	cmd := exec.Command(goCommand, append([]string{"test", "-json"}, g.arguments()...)...) //nolint:gosec // the go command of the developer, and no shell
 	cmd.Env = append(os.Environ(), g.environment()...)
 	events, err := cmd.CombinedOutput()
 	r, rest := parse(events)
