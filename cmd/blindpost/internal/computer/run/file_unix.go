@@ -3,12 +3,15 @@
 package run
 
 import (
+	"io"
 	"io/fs"
 	"os"
 	"syscall"
 
 	"golang.org/x/sys/unix"
 )
+
+func isSameFile(a, b io.Writer) bool { return os.SameFile(stat(a), stat(b)) }
 
 // isNullDevice compares device numbers, because a container or a sandboxed unit has a /dev/null of its own.
 func isNullDevice(info fs.FileInfo) bool {

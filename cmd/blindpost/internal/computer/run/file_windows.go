@@ -1,12 +1,29 @@
 package run
 
 import (
+	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
 
 	"golang.org/x/sys/windows"
 )
+
+// isSameFile compares the handles of pipes, because os.SameFile takes all pipes and consoles of Windows for one file.
+// A pipe that was opened twice counts as two, which errs towards leaving standard output out of the report.
+func isSameFile(a, b io.Writer) bool {
+	if !isPipe(a) && !isPipe(b) {
+		return os.SameFile(stat(a), stat(b))
+	}
+	first, isFirstFile := a.(*os.File)
+	second, isSecondFile := b.(*os.File)
+	if !isFirstFile || !isSecondFile {
+		return false
+	}
+	compare := windows.NewLazySystemDLL("kernelbase.dll").NewProc("CompareObjectHandles")
+	result, _, _ := compare.Call(first.Fd(), second.Fd()) // its only error says that they differ
+	return uint32(result) != 0                            //nolint:gosec // a BOOL has 32 bits
+}
 
 // isNullDevice takes every character device for NUL, because Windows gives devices no identity to compare.
 func isNullDevice(info fs.FileInfo) bool { return info.Mode()&fs.ModeCharDevice != 0 }
