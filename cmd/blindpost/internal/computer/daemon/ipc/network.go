@@ -5,6 +5,7 @@ import (
 	"context"
 	"crypto/tls"
 	"crypto/x509"
+	"net"
 	"net/http"
 	"net/url"
 	"os"
@@ -76,11 +77,13 @@ func checkProxyAnswer(_ context.Context, proxy *url.URL, _ *http.Request, answer
 }
 
 // Transport returns an HTTP transport with these proxy and certificate settings. The standard library would read them
-// from the environment, and only once in a process.
+// from the environment, and only once in a process. Its connections send no TCP keep-alive probes, because the only one
+// that lasts is that of the Skald client, which has its own pings.
 func (n Network) Transport(base *tls.Config) *http.Transport {
 	t := &http.Transport{
 		Proxy:                  func(r *http.Request) (*url.URL, error) { return n.proxy(r.URL) },
 		OnProxyConnectResponse: checkProxyAnswer,
+		DialContext:            (&net.Dialer{KeepAlive: -1}).DialContext,
 		TLSClientConfig:        base.Clone(), DisableKeepAlives: true, MaxResponseHeaderBytes: 64 << 10,
 	}
 	if base.InsecureSkipVerify || (n.CertFile == "" && n.CertDirs == "") {
