@@ -108,6 +108,53 @@ for (const [before, text] of [["a small", "short"], ["a large", LARGE_TEXT]]) {
   });
 }
 
+/** Plays a fast link with a live view: each second brings a reading of 4 kB, and the relay answers probes at once. */
+async function watchReadings(s, socket, seconds) {
+  socket.onsent = ({ probe }) => probe && queueMicrotask(() => socket.post(presenceList(AGENT)));
+  for (let i = 0; i < seconds; i++) {
+    await s.advance(500);
+    socket.post(frames.message(AGENT, s.agent.seal(100 + i, question("x".repeat(4000)))));
+    await s.advance(500);
+  }
+}
+
+test("large live messages do not hide that a stored one is missing", async (t) => {
+  const s = await setUpSlow(t);
+  const { client, socket } = await s.connect();
+  t.after(() => client.close());
+  s.deliver(socket, 2, "small");
+  await s.advance(0);
+  await watchReadings(s, socket, 10);
+  assert.ok(!socket.open);
+});
+
+test("large live messages do not hold back an upload that a gateway has dropped", async (t) => {
+  const s = await setUpSlow(t);
+  const { client, socket } = await s.connect();
+  const failed = assert.rejects(client.send("part", { text: "x".repeat(4000) }), { code: "unconfirmed" });
+  await until(() => entriesOf(socket).length > 0);
+  await watchReadings(s, socket, 15);
+  const copies = entriesOf(socket).length;
+  await client.close();
+  await failed;
+  assert.equal(copies, 2);
+});
+
+test("after a large message, a live one gives up a dead link when the longest download would have ended", async (t) => {
+  const s = await setUpSlow(t);
+  const { client, socket } = await s.connect();
+  t.after(() => client.close());
+  s.deliver(socket, 1, LARGE_TEXT);
+  await until(() => s.received.length === 1);
+  const failed = assert.rejects(client.sendLive("reading"), { code: "unconfirmed" });
+  await until(() => entriesOf(socket).length > 0);
+  await s.advance(DOWNLOAD);
+  assert.ok(socket.open);
+  await s.advance(10000);
+  assert.ok(!socket.open);
+  await failed;
+});
+
 test("a small message gives up a dead link in 35 s", async (t) => {
   const s = await setUpSlow(t);
   const { client, socket } = await s.connect();
