@@ -161,6 +161,22 @@ func TestCountersFollowAClockThatSteps(t *testing.T) {
 	})
 }
 
+// A time after the year 2157 has no monotonic reading, like those of the fleet's clock. A sender sleeps while it holds
+// writeSlot, so it must not wait until the corrected clock has reached such a time.
+func TestACorrectedClockDoesNotProlongThePauseAfterLoading(t *testing.T) {
+	forAgentAndInbox(t, func(t *testing.T, isInbox bool) {
+		f := newFleet(t, isInbox)
+		today := f.clock
+		f.clock = today.AddDate(140, 0, 0)
+		l := f.load(NewMemoryStore(manyPeers(1)))
+		l.connected()
+		f.clock = today
+		if got := l.untilCounter(firstPeer); got != 0 {
+			t.Errorf("untilCounter after the correction = %v, want 0", got)
+		}
+	})
+}
+
 // The counters of a device that never learns the time must stay below those that it will have once it does.
 func TestCountersAheadOfTheClockDoNotGainOnIt(t *testing.T) {
 	for _, slow := range []time.Duration{30 * time.Second, 24 * time.Hour} {
