@@ -91,7 +91,8 @@ func TestCopiesRarelyShareACounter(t *testing.T) {
 		}{
 			{"a snapshot, in a burst", snapshot, 0, 500_000},
 			{"a snapshot, each second", snapshot, time.Second, 400_000_000},
-			{"an image whose clock is 20 s slow, in a burst", image(20 * time.Second), 0, 500_000},
+			{"an image whose clock is 10 s slow, in a burst", image(10 * time.Second), 0, 500_000},
+			{"an image whose clock is 20 s slow, in a burst", image(20 * time.Second), 0, 30_000_000},
 			{"an image whose clock is a day slow, in a burst", image(24 * time.Hour), 0, 30_000_000},
 			{"an image whose clock is a day slow, each second", image(24 * time.Hour), time.Second, 200_000_000},
 		} {
@@ -117,7 +118,7 @@ func TestCopiesRarelyShareACounter(t *testing.T) {
 
 // Each boot of a read-only image sends one message. All of them start from the stored counter.
 func TestTheFirstCounterOfAnImageHasAWideSpan(t *testing.T) {
-	for slow, want := range map[time.Duration]time.Duration{20 * time.Second: 250 * time.Millisecond, 2 * time.Minute: 4 * time.Second} {
+	for slow, want := range map[time.Duration]time.Duration{10 * time.Second: 125 * time.Millisecond, 20 * time.Second: 4 * time.Second} {
 		var firsts []uint64
 		f := newFleet(t, false)
 		boot := f.clock
@@ -179,7 +180,7 @@ func TestACorrectedClockDoesNotProlongThePauseAfterLoading(t *testing.T) {
 
 // The counters of a device that never learns the time must stay below those that it will have once it does.
 func TestCountersAheadOfTheClockDoNotGainOnIt(t *testing.T) {
-	for _, slow := range []time.Duration{30 * time.Second, 24 * time.Hour} {
+	for _, slow := range []time.Duration{10 * time.Second, 30 * time.Second, 24 * time.Hour} {
 		f := newFleet(t, false)
 		s := manyPeers(1)
 		s.Peers[0].SendReserved = counterAt(f.clock.Add(slow))
