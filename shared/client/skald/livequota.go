@@ -18,16 +18,23 @@ type liveQuota struct {
 	mu      sync.Mutex
 	refusal error     // nil if live messages pass
 	since   time.Time // of the refusal, or of the probe
+	// refusedTo is the recipient of the refused message. A message to a phone that is away is never refused, so it would be
+	// a poor probe: it would let through all that the view sends to the others during a round trip.
+	refusedTo PublicKey
 	// isProbing says that a message has passed since the refusal. The others wait for its result, because all that a fast
 	// view sends during one round trip would be refused too.
 	isProbing bool
 }
 
 // tryPass returns the refusal that answers a live message, or nil if the message may go to the relay.
-func (q *liveQuota) tryPass(now time.Time) error {
+func (q *liveQuota) tryPass(to PublicKey, now time.Time) error {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if q.refusal == nil || now.Sub(q.since) < refusedLivePause {
+	pause := refusedLivePause
+	if to != q.refusedTo && !q.isProbing {
+		pause *= 2 // and no longer, because the view may have ended for that recipient
+	}
+	if q.refusal == nil || now.Sub(q.since) < pause {
 		return q.refusal
 	}
 	if q.isProbing {
@@ -39,12 +46,13 @@ func (q *liveQuota) tryPass(now time.Time) error {
 }
 
 // answered records the relay's result for a live message.
-func (q *liveQuota) answered(result error, now time.Time) {
+func (q *liveQuota) answered(to PublicKey, result error, now time.Time) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	switch {
 	case CauseOf(result) == CauseDailyQuota:
 		q.refusal = result
+		q.refusedTo = to
 		q.since = now
 		q.isProbing = false
 	case result == nil && q.isProbing:

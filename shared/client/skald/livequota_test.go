@@ -37,7 +37,12 @@ type spentView struct {
 
 const quotaRefusal = "the quota messages-per-day is used up"
 
+var awayPhone = PublicKey{7}
+
 func (v *spentView) judge(m *skaldpb.Message) *skaldpb.RelayFrame {
+	if PublicKey(m.GetPeer()) == awayPhone { // the relay says so before it looks at the quota
+		return &skaldpb.RelayFrame{Frame: &skaldpb.RelayFrame_PeerOffline{PeerOffline: &skaldpb.PeerOffline{Peer: m.GetPeer()}}}
+	}
 	text := v.refusal.Load().(string)
 	if !m.GetLive() || text == "" {
 		v.accepted.Add(1)
@@ -112,6 +117,24 @@ func TestAViewThatIgnoresRefusalsIsRarelyRefusedByTheRelay(t *testing.T) {
 	})
 }
 
+func TestAPhoneThatIsAwayDoesNotEndTheRefusal(t *testing.T) {
+	forSpentViews(t, func(t *testing.T, v *spentView) {
+		streamToBoth := func(d time.Duration) {
+			for end := time.Now().Add(d); time.Now().Before(end); {
+				mustDo(t, v.SendSealed(t.Context(), awayPhone, Sealed{Ciphertext: make([]byte, TagSize)}, true))
+				v.stream(time.Millisecond)
+				v.rest()
+			}
+		}
+		streamToBoth(time.Second)
+		first := v.refused.Load()
+		streamToBoth(time.Minute)
+		if got := v.refused.Load() - first; got == 0 || got > 60/8 {
+			t.Errorf("the relay has refused %d messages in a minute, want 1 to %d", got, 60/8)
+		}
+	})
+}
+
 func TestAViewGoesOnOnceItsQuotaIsRenewed(t *testing.T) {
 	forSpentViews(t, func(t *testing.T, v *spentView) {
 		v.stream(time.Second)
@@ -146,21 +169,30 @@ func TestAProbeDecidesWhetherLiveMessagesPass(t *testing.T) {
 		answer    func(*liveQuota, time.Time)
 		passAfter time.Duration
 	}{
-		{"accepted", func(q *liveQuota, now time.Time) { q.answered(nil, now) }, 0},
+		{"accepted", func(q *liveQuota, now time.Time) { q.answered(firstPeer, nil, now) }, 0},
 		{"unanswered", func(*liveQuota, time.Time) {}, refusedLivePause},
 	} {
 		var q liveQuota
-		q.answered(refusal, start)
-		q.answered(nil, start) // a smaller message has fitted into the rest of bytes-per-day
+		q.answered(firstPeer, refusal, start)
+		q.answered(firstPeer, nil, start) // a smaller message has fitted into the rest of bytes-per-day
 		probed := start.Add(refusedLivePause)
-		if early, probe, second := q.tryPass(probed.Add(-1)), q.tryPass(probed), q.tryPass(probed); early == nil || probe != nil || second == nil {
+		if early, probe, second := q.tryPass(firstPeer, probed.Add(-1)), q.tryPass(firstPeer, probed), q.tryPass(firstPeer, probed); early == nil || probe != nil || second == nil {
 			t.Errorf("tryPass around the end of the pause = %v, %v, %v, want nil only for the second", early, probe, second)
 		}
 		c.answer(&q, probed)
 		for range 2 {
-			if err := q.tryPass(probed.Add(c.passAfter)); err != nil {
+			if err := q.tryPass(firstPeer, probed.Add(c.passAfter)); err != nil {
 				t.Errorf("tryPass %v after a probe that was %s = %v, want nil", c.passAfter, c.name, err)
 			}
 		}
+	}
+}
+
+func TestAnotherRecipientProbesIfTheViewHasEndedForTheFirst(t *testing.T) {
+	var q liveQuota
+	start := time.Now()
+	q.answered(firstPeer, newRelayError(CodeRateLimited, quotaRefusal, false), start)
+	if err := q.tryPass(awayPhone, start.Add(2*refusedLivePause)); err != nil {
+		t.Errorf("tryPass for another recipient after two pauses = %v, want nil", err)
 	}
 }
