@@ -92,6 +92,9 @@ func TestForgetErasesTheSweepsOnEveryPage(t *testing.T) {
 		if got := c.forget(); got != (forgotten{}) || len(old.deleted) != 77 {
 			t.Errorf("forget = %+v, and has deleted %d sweeps; want it done, and 77 deleted", got, len(old.deleted))
 		}
+		if got := c.forget(); got != (forgotten{Code: "unknown_id"}) {
+			t.Errorf("a second forget = %+v, want unknown_id", got)
+		}
 	})
 }
 
@@ -100,11 +103,10 @@ func TestForgetAnswersIfItCannotReadAllSweepsInTime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := openCustomers(t, 1)
 		c.addOldSweeps(50_000, 76, func() { time.Sleep(6 * time.Second) })
-		if got := c.forget(); got != (forgotten{SweepsLeft: true}) {
-			t.Errorf("forget = %+v, want it done, with sweeps_left", got)
-		}
-		if got := c.forget(); got.Code != "unknown_id" {
-			t.Errorf("a second forget = %+v, want unknown_id", got)
+		for call := range 2 { // unknown_id would tell the caller of a repeat that nothing has the id
+			if got := c.forget(); got != (forgotten{SweepsLeft: true}) {
+				t.Errorf("forget %d = %+v, want it done, with sweeps_left", call+1, got)
+			}
 		}
 	})
 }
