@@ -19,7 +19,7 @@ var ordered = orderedBreaks{
 	{what: "daemon stop exits 0 with notifications in the outbox", step: "`daemon stop` exits 4"},
 	{what: "notify --lines exits 0 with lines in the outbox", step: "`notify --lines` exits 4"},
 	{what: "the npm package delivers a message that repeats an id", step: "an `ID` of its own"},
-	{what: "a comment in admit -", step: "a lone `#`"},
+	{what: "a comment in admit -", step: "a word that begins with `#`"},
 	{what: "a label that is an id without its protocol", step: "64 hexadecimal digits"},
 	{what: "used of admin quota", step: "omits live messages"},
 	{what: "tables of the example's policies", step: "`Blindpost-Restored`"},
