@@ -182,7 +182,7 @@ func largestOfTheApp(t *testing.T) int {
 		return w.Body.String()
 	}
 	release := regexp.MustCompile(`release-[^/]+/`).FindString(get(""))
-	return max(len(get("sw.js")), len(get(release+"app/boot.js")))
+	return max(len(get("sw.js")), len(get(release+"app/boot.js")), len(get(release+"app/common.js")))
 }
 
 func TestPriceOfARequestToTheApp(t *testing.T) {

@@ -39,6 +39,9 @@ const (
 	workerModule = "sw.js"
 	// commonModules is the file in the release's folder with the modules that both of those import.
 	commonModules = "app/common.js"
+	// clientModule is the Skald client. Only the page imports it, but it goes with the common modules, because the
+	// largest file sets the price of a flood of requests (flood.PerAppRequest).
+	clientModule = "phone.js"
 	// lazyModule is the part of the page that it imports on demand. It shares only the common modules with the rest.
 	lazyModule = "app/introduction.js"
 	// startScript loads the boot module. It is served as it is, outside the release's folder.
@@ -199,7 +202,7 @@ func dataURL(mediaType string, content []byte) string {
 // addRelease replaces the modules and the styles by their linked forms, in a folder whose name is a hash of those files and
 // index.html. It returns that name with a trailing slash. It also links the service worker, which imports from the new folder.
 func addRelease(all map[string][]byte) (string, error) {
-	common, err := linkLibrary(all, commonModules, bootModule, workerModule)
+	common, err := linkLibrary(all, commonModules, bootModule, workerModule, clientModule)
 	if err != nil {
 		return "", err
 	}

@@ -42,8 +42,8 @@ func (lib library) exports() string {
 	return strings.Join(slices.Sorted(maps.Values(lib.variables)), ", ")
 }
 
-// linkLibrary joins the modules that both entries import into a file with that name.
-func linkLibrary(sources map[string][]byte, name, first, second string) (library, error) {
+// linkLibrary joins the modules that both entries import, and one further module, into a file with that name.
+func linkLibrary(sources map[string][]byte, name, first, second, further string) (library, error) {
 	var imported []map[string]string
 	for _, entry := range []string{first, second} {
 		l := newLinker(sources, entry)
@@ -54,7 +54,7 @@ func linkLibrary(sources map[string][]byte, name, first, second string) (library
 	}
 	l := newLinker(sources, name)
 	for _, module := range slices.Sorted(maps.Keys(imported[0])) {
-		if imported[1][module] == "" {
+		if imported[1][module] == "" && module != further {
 			continue
 		}
 		if _, err := l.define(module); err != nil {
