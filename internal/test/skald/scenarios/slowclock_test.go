@@ -7,7 +7,7 @@ import (
 	"blindpost/shared/client/skald"
 )
 
-// Both ends have the bubble's clock. So the command is dated such that it becomes fresh when a device's clock would be
+// Both ends have the bubble's clock. So the commands are dated such that they become fresh when a device's clock would be
 // corrected. The relay must bear with the missing acknowledgement until then.
 func TestACommandWaitsForTheClockOfADevice(t *testing.T) {
 	for _, correctedAfter := range []time.Duration{25 * time.Second, 170 * time.Second} {
@@ -17,9 +17,9 @@ func TestACommandWaitsForTheClockOfADevice(t *testing.T) {
 				phone := device.phone()
 				phone.wake()
 				device.stop()
-				command := note("open")
-				command.TS = time.Now().Add(skald.Freshness + correctedAfter).UnixMilli()
-				for _, p := range []skald.Payload{command, note("close")} {
+				date := time.Now().Add(skald.Freshness + correctedAfter)
+				for _, p := range []skald.Payload{note("open"), note("close")} {
+					p.TS = date.UnixMilli()
 					receipt, err := phone.Submit(w.within(time.Minute), p)
 					w.must(err)
 					w.wantAccepted([]*skald.Receipt{receipt})
