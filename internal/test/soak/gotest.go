@@ -26,6 +26,7 @@ type goTest struct {
 type result struct {
 	ended []ending
 	times map[string]time.Duration // of the top-level tests
+	took  time.Duration
 	// unfinished counts the tests that have begun and not ended, because the process has died.
 	unfinished int
 	// crash has the output of a failure that belongs to no test, such as a goroutine's panic, a timeout or an error of the compiler.
@@ -110,7 +111,12 @@ func parse(events []byte) (r result, rest string) {
 		if e.Action == "run" {
 			r.unfinished++
 		}
-		if e.Test == "" || !slices.Contains([]string{"pass", "fail", "skip"}, e.Action) {
+		if !slices.Contains([]string{"pass", "fail", "skip"}, e.Action) {
+			continue
+		}
+		elapsed := time.Duration(e.Elapsed * float64(time.Second))
+		if e.Test == "" {
+			r.took = elapsed
 			continue
 		}
 		r.unfinished--
@@ -129,7 +135,7 @@ func parse(events []byte) (r result, rest string) {
 			r.ended = append(r.ended, ending{test: e.Test})
 		}
 		top, _, _ := strings.Cut(e.Test, "/")
-		r.times[top] += time.Duration(e.Elapsed * float64(time.Second)) // a test's own time leaves out its parallel subtests
+		r.times[top] += elapsed // a test's own time leaves out its parallel subtests
 		outputs[e.Test] = nil
 		delete(failedBelow, e.Test)
 	}

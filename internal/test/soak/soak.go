@@ -57,7 +57,7 @@ func (s soak) take(ctx context.Context, t turn) {
 	all := run.execute(s.goCommand)
 	s.tally.add(run, all)
 
-	run.skip = slowTests(all.times)
+	run.skip = slowTests(all.times, all.took)
 	if all.crash != "" || len(run.skip) == len(all.times) || ctx.Err() != nil {
 		return
 	}
@@ -66,13 +66,10 @@ func (s soak) take(ctx context.Context, t turn) {
 	s.tally.add(run, run.execute(s.goCommand))
 }
 
-// slowTests returns the tests to leave out, so that the repeats of the others take about as long as one run of all.
-func slowTests(times map[string]time.Duration) []string {
-	var total time.Duration
-	for _, d := range times {
-		total += d
-	}
-	left := max(total, leastTurn) / quickRepeats
+// slowTests returns the tests to leave out, so that the repeats of the others take no longer than one run of all.
+// That run took less than the sum of its tests, because many run in parallel.
+func slowTests(times map[string]time.Duration, took time.Duration) []string {
+	left := max(took, leastTurn) / quickRepeats
 	tests := slices.SortedFunc(maps.Keys(times), func(a, b string) int {
 		return cmp.Or(cmp.Compare(times[a], times[b]), cmp.Compare(a, b))
 	})

@@ -128,8 +128,8 @@ func TestAPackageThatHasNotRunIsNoSuccess(t *testing.T) {
 }
 
 func TestTheSlowestTestsAreNotRepeated(t *testing.T) {
-	times := map[string]time.Duration{"TestA": 0, "TestB": time.Second, "TestC": 2 * time.Second, "TestD": 3 * time.Second, "TestE": time.Minute}
-	if got, want := slowTests(times), []string{"TestD", "TestE"}; !slices.Equal(got, want) {
+	times := map[string]time.Duration{"TestA": 0, "TestB": time.Second, "TestC": 2 * time.Second, "TestD": 3 * time.Second, "TestE": time.Minute, "TestF": time.Minute}
+	if got, want := slowTests(times, time.Minute), []string{"TestD", "TestE", "TestF"}; !slices.Equal(got, want) {
 		t.Errorf("slowTests = %v, want %v", got, want)
 	}
 }
