@@ -2,10 +2,12 @@
 
 import { once } from "node:events";
 import { createInterface } from "node:readline";
-import { Blindpost } from "./blindpost.mjs";
+import { Blindpost, willFlags } from "./blindpost.mjs";
 import { servePage } from "./page.mjs";
 
-const relay = new Blindpost(process.argv.slice(2));
+const WILL = willFlags({ after: 180, body: { text: "The computer is offline." } });
+
+const relay = new Blindpost([...WILL, ...process.argv.slice(2)]);
 const typed = createInterface({ input: process.stdin })[Symbol.asyncIterator]();
 
 /**
@@ -18,6 +20,7 @@ async function ask(phone, text) {
 }
 
 async function main() {
+  console.log("This computer is", (await relay.call("status")).computer);
   const { code } = await relay.call("pair");
   console.log(`Open ${await servePage()}#${encodeURIComponent(code)}`);
   for (;;) {
@@ -36,8 +39,10 @@ async function main() {
         await ask(event.phone, "Anything else?");
       }
       await relay.call("ack", { id: event.id }); // until now, a crash repeats the message
-    } else if (event.type === "disconnected" || event.type === "warning") {
+    } else if (event.type === "disconnected") {
       console.log(event.text);
+    } else if (event.type === "warning") {
+      console.log(`Warning ${event.reason}: ${event.text}`);
     }
   }
 }

@@ -15,6 +15,15 @@ export class BlindpostError extends Error {
   }
 }
 
+/**
+ * Returns the flags for a will, which the phones get once the child has had no connection for `after` seconds.
+ * A start without them withdraws the will. If it is not in force, `next` returns a warning with the reason "no_will".
+ * @param {{after: number, body: Record<string, unknown>}} will
+ */
+export function willFlags({ after, body }) {
+  return ["--will-after", `${after}s`, "--will-body", JSON.stringify(body)];
+}
+
 /** The child process. Calls may overlap. */
 export class Blindpost {
   #child;

@@ -3,8 +3,10 @@
 import sys
 from urllib.parse import quote
 
-from blindpost import Blindpost, BlindpostError
+from blindpost import Blindpost, BlindpostError, will_flags
 from page import serve_page
+
+WILL = will_flags(after=180, body={"text": "The computer is offline."})
 
 
 def ask(relay: Blindpost, phone: str, text: str) -> None:
@@ -15,6 +17,7 @@ def ask(relay: Blindpost, phone: str, text: str) -> None:
 
 
 def main(relay: Blindpost) -> None:
+    print("This computer is", relay.call("status")["computer"])
     code = relay.call("pair")["code"]
     print(f"Open {serve_page()}#{quote(code)}")
     while True:
@@ -30,12 +33,14 @@ def main(relay: Blindpost) -> None:
                 print(f"Answer: {event['body'].get('text')!r}")
                 ask(relay, event["phone"], "Anything else?")
             relay.call("ack", id=event["id"])  # until now, a crash repeats the message
-        elif event["type"] in ("disconnected", "warning"):
+        elif event["type"] == "disconnected":
             print(event["text"])
+        elif event["type"] == "warning":
+            print(f"Warning {event['reason']}: {event['text']}")
 
 
 try:
-    with Blindpost(*sys.argv[1:]) as child:
+    with Blindpost(*WILL, *sys.argv[1:]) as child:
         main(child)
 except BlindpostError as error:
     sys.exit(str(error))

@@ -24,6 +24,14 @@ class BlindpostError(Exception):
         self.reason: str = data["reason"]
 
 
+def will_flags(after: float, body: dict[str, Any]) -> list[str]:
+    """Returns the flags for a will, which the phones get once the child has had no connection for `after` seconds.
+
+    A start without them withdraws the will. If it is not in force, `next` returns a warning with the reason "no_will".
+    """
+    return ["--will-after", f"{after}s", "--will-body", json.dumps(body, allow_nan=False)]
+
+
 class Blindpost:
     """The child process. Any thread may make calls, but a forked process may not."""
 

@@ -1,13 +1,15 @@
 // The phone's end of the app. With a bundler, import from "blindpost-client".
 import { Client, indexedDBStore } from "./node_modules/blindpost-client/client/index.js";
+import { addMessage, clearBoard, readBoard, removeQuestion, watchBoard } from "./board.js";
 
-const WITHDRAWN = new Error("The question was withdrawn.");
+/** @import { OperatorNotice } from "./node_modules/blindpost-client/client/index.js" */
 
 const element = (/** @type {string} */ id) => /** @type {HTMLElement} */ (document.getElementById(id));
 const form = document.forms[0];
 const input = /** @type {HTMLInputElement} */ (form.elements[0]);
 
-let withdrawQuestion = () => {};
+/** The id of the question whose answer is on its way. */
+let answering = "";
 
 /** @param {unknown} text */
 function note(text) {
@@ -16,43 +18,54 @@ function note(text) {
 
 const client = new Client({
   store: indexedDBStore("own-app"),
-  onError(error) {
-    if (error.cause !== WITHDRAWN) note(error);
-  },
+  operatorNotices: true, // sw.js shows them
+  onError: note,
   onChange() {
     element("status").textContent = client.isComputerOnline ? "The computer is online." : `This phone is ${client.status}.`;
     element("digits").textContent = client.digits ?? "";
-    // Another tab may answer meanwhile. If none does, the next connect delivers the question again.
-    if (["closed", "replaced", "unpaired"].includes(client.status)) withdrawQuestion();
+    render().catch(note); // a frozen tab hears of no change of the board
   },
-  // The question stays in the store until this returns, so it is still there after a reload.
-  async onMessage({ kind, text }) {
-    if (kind !== "question") return;
-    const answer = await ask(String(text));
-    await client.send("answer", { text: answer }).catch(note);
-  },
+  // Messages come one at a time. If this waited for the person's answer, a will would wait behind the question.
+  onMessage: addMessage,
 });
 
-/**
- * @param {string} question
- * @returns {Promise<string>}
- */
-function ask(question) {
-  if (element("question").textContent !== question) form.reset();
-  element("question").textContent = question;
-  form.hidden = false;
-  return new Promise((resolve, reject) => {
-    withdrawQuestion = () => {
-      form.hidden = true;
-      reject(WITHDRAWN);
-    };
-    form.onsubmit = (event) => {
-      event.preventDefault();
-      form.hidden = true;
-      resolve(input.value);
-      form.reset();
-    };
-  });
+async function render() {
+  const { questions, absence, notices } = await readBoard();
+  element("absence").textContent = absence;
+  element("operator").hidden = notices.length === 0;
+  element("notices").replaceChildren(...notices.map(itemOf));
+  const { id = "", text = "" } = questions.at(0) ?? {};
+  if (form.dataset.question !== id) form.reset();
+  form.dataset.question = id;
+  form.hidden = !id || id === answering;
+  element("question").textContent = text;
+}
+
+/** @param {OperatorNotice} notice Anybody who runs the relay can choose its words, so they are only ever text. */
+function itemOf({ operatorTitle, operatorText }) {
+  const item = document.createElement("li");
+  item.textContent = operatorTitle ? `${operatorTitle}: ${operatorText}` : operatorText;
+  return item;
+}
+
+/** The question comes back if the answer will never arrive. */
+async function answer() {
+  answering = String(form.dataset.question);
+  form.hidden = true;
+  try {
+    await client.send("answer", { text: input.value }).catch((error) => {
+      if (error.code !== "unconfirmed") throw error; // otherwise the next connect sends it
+    });
+    await removeQuestion(answering);
+  } finally {
+    answering = "";
+    await render();
+  }
+}
+
+async function unpair() {
+  await client.unpair();
+  await clearBoard();
 }
 
 async function turnOnPush() {
@@ -73,12 +86,17 @@ async function pairFromLink() {
   if (!code) return;
   const isPaired = await client.connect();
   if (isPaired && !confirm("Replace the current pairing?")) return;
-  await client.unpair();
+  await unpair();
   await client.pair(code);
 }
 
 element("push").onclick = () => turnOnPush().catch(note);
-element("unpair").onclick = () => client.unpair().catch(note);
+element("unpair").onclick = () => unpair().catch(note);
+form.onsubmit = (event) => {
+  event.preventDefault();
+  answer().catch(note);
+};
+watchBoard(() => render().catch(note));
 addEventListener("hashchange", () => location.reload());
 await pairFromLink().catch(note);
 addEventListener("focus", () => client.connect().catch(note)); // this takes the pairing back from another window
