@@ -14,6 +14,12 @@ import boto3
 type Json = dict[str, Any]
 
 PLANS = ("basic", "pro")  # `blindpost aws verify` briefly admits a device with another label
+# The relay and its queue can read a notice, so these texts say nothing private.
+REASONS = {
+    "payment": "Your payment has failed. Update your card to go on using the device.",
+    "abuse": "It has broken our terms of use. Please contact our support.",
+}
+MAX_CASE = 50  # characters, so that the notice always fits into a push
 functions = boto3.client("lambda")
 devices = boto3.resource("dynamodb").Table(os.environ["DEVICES"])
 
@@ -87,6 +93,28 @@ def bill(_event: object, _context: object) -> None:
     """Stores each device's total of messages."""
     for device in fleet():
         store_total(device)
+
+
+def suspend(event: Json, _context: object) -> Json:
+    """Suspends a device, and tells its phones why. A repeat rings only those that have not had the notice of this case."""
+    device_id, case = event["id"], event["case"]
+    # Checked first, so that no customer is suspended with a notice that cannot be sent.
+    if event["reason"] not in REASONS:
+        raise ValueError(f"the reason must be one of {tuple(REASONS)}")
+    if not isinstance(case, str) or not 0 < len(case) <= MAX_CASE:
+        raise ValueError(f"the case must be a text of 1 to {MAX_CASE} characters, such as an invoice's number")
+    # Without the id, a phone that has two suspended devices would hear of only one.
+    notice = {"id": case, "title": "Your device is suspended", "text": REASONS[event["reason"]], "data": device_id}
+    if not call_for(device_id, do="suspend"):
+        raise ValueError("the id must be that of a device that has signed up")
+    phones = call_for(device_id, do="notify", notice=notice) or {}
+    # A push service has accepted those pushes. Whether a person has seen one, nobody knows.
+    return {
+        "status": "suspended",
+        "accepted": phones.get("count", 0),
+        "pending": phones.get("pending", 0),
+        "no_push": phones.get("no_push", 0),
+    }
 
 
 def erase(event: Json, _context: object) -> Json:

@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"strconv"
+	"strings"
 	"testing"
 	"time"
 
@@ -15,11 +16,13 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/dynamodb"
 	"github.com/aws/aws-sdk-go-v2/service/dynamodb/types"
 
+	"blindpost/shared/relay/admin"
 	"blindpost/shared/relay/admin/control"
 )
 
 // inOwnApp follows the guide for one's own CDK app, in an account that reports a quota of 5 functions at a time. It deploys
-// the example from another module. The example's functions then sign a device up, follow it, bill it, and erase it twice.
+// the example from another module. The example's functions then sign a device up, follow it, bill it, and both suspend
+// and erase it twice.
 func inOwnApp(t *testing.T, e *emulator) {
 	p := newPhone(t, e)
 	u := newDeployer(t, e, p)
@@ -65,24 +68,53 @@ func inOwnApp(t *testing.T, e *emulator) {
 	e.callControl(t, relay["ControlFunction"], control.Request{Do: "admit", IDs: others})
 	u.run(0, "daemon", "stop")
 	awaitOnline(t, row, false)
-	total := func() int64 {
-		return *e.callControl(t, relay["ReaderFunction"], control.Request{Do: "show", IDs: []string{id}})[0].MessagesTotal
+	show := func() admin.Group {
+		return e.callControl(t, relay["ReaderFunction"], control.Request{Do: "show", IDs: []string{id}})[0]
 	}
-	billed := total()
+	billed := *show().MessagesTotal
 	run("Bill", fmt.Sprintf("null\npro\t%d\tFalse\n", billed))
 
 	u.ask(p, "After the bill?")
 	u.run(0, "daemon", "stop")
-	last := total()
+	last := *show().MessagesTotal
 	if last <= billed {
 		t.Errorf("the total has gone from %d to %d, want it to grow", billed, last)
 	}
+
+	p.AskForNotices()
+	shop.paste(steps.block("backend()")+steps.block("Suspend"), "ID", id, "payment", "whim").Ends(0, "the reason must be one of")
+	if show().Suspended {
+		t.Error("Suspend with an unknown reason has suspended the device")
+	}
+	p.pushes.Take(phoneName)
+	for range 2 {
+		run("Suspend", steps.find("(?s)backend Suspend.*?```text\n(.*?)```"))
+	}
+	wantOneNotice(t, p, "invoice-17", "Your payment has failed.", id)
+	if !show().Suspended {
+		t.Error("Suspend has not suspended the device")
+	}
+
 	run("Erase", steps.find("(?s)backend Erase.*?```text\n(.*?)```"))
 	if got, _ := row()["messages_total"].(*types.AttributeValueMemberN); got == nil || got.Value != fmt.Sprint(last) {
 		t.Errorf("after the erasure the device's row is %s, want the total %d", encode(t, row()), last)
 	}
 	e.wantOnlyKnown(t, relay["TableName"], others...)
 	wantAllBlocksRun(t, []string{ownAppPage}, shop)
+}
+
+// wantOneNotice checks that the phone has had one more push, and that this is a notice with all the texts.
+func wantOneNotice(t *testing.T, p *phone, texts ...string) {
+	t.Helper()
+	if n := p.pushes.Take(phoneName); n != 1 {
+		t.Errorf("the phone has had %d pushes, want 1", n)
+	}
+	push := p.pushes.Last(phoneName)
+	for _, text := range append(texts, `"operator_notice"`) {
+		if !strings.Contains(push, text) {
+			t.Errorf("the phone's last push is %s, want it to contain %s", push, text)
+		}
+	}
 }
 
 // deployExample runs the guide's commands up to the deployment.

@@ -1,11 +1,7 @@
 package harness
 
 import (
-	"crypto/ecdh"
-	"crypto/rand"
 	"crypto/tls"
-	"encoding/base64"
-	"fmt"
 	"io"
 	"net/http"
 	"net/http/httptest"
@@ -20,15 +16,17 @@ type PushService struct {
 	// Host is the value of web-push-hosts that allows it.
 	Host string
 
-	t      testing.TB
-	mu     sync.Mutex
-	status int
-	unseen map[string]int // pushes that Await has not returned for, by phone
+	t           testing.TB
+	mu          sync.Mutex
+	status      int
+	unseen      map[string]int    // pushes that Await has not returned for, by phone
+	last        map[string][]byte // the body of each phone's last push
+	subscribers map[string]Subscriber
 }
 
 // NewPushService starts one on loopback that accepts every push.
 func NewPushService(t testing.TB, cert tls.Certificate) *PushService {
-	s := &PushService{t: t, status: http.StatusCreated, unseen: map[string]int{}}
+	s := &PushService{t: t, status: http.StatusCreated, unseen: map[string]int{}, last: map[string][]byte{}, subscribers: map[string]Subscriber{}}
 	server := httptest.NewUnstartedServer(http.HandlerFunc(s.receive))
 	server.TLS = &tls.Config{Certificates: []tls.Certificate{cert}}
 	server.StartTLS()
@@ -47,8 +45,10 @@ func (s *PushService) receive(w http.ResponseWriter, r *http.Request) {
 	if !isSigned || r.Header.Get("Content-Encoding") != "aes128gcm" || len(body) == 0 {
 		s.t.Errorf("this is no Web Push: %d bytes with %v", len(body), r.Header)
 	}
+	phone := strings.TrimPrefix(r.URL.Path, "/")
 	s.mu.Lock()
-	s.unseen[strings.TrimPrefix(r.URL.Path, "/")]++
+	s.unseen[phone]++
+	s.last[phone] = body
 	status := s.status
 	s.mu.Unlock()
 	if status == 0 {
@@ -61,16 +61,22 @@ func (s *PushService) receive(w http.ResponseWriter, r *http.Request) {
 // Subscribe returns the push token of a phone.
 func (s *PushService) Subscribe(phone string) string {
 	s.t.Helper()
-	return Subscription(s.t, "https://"+s.Host+"/"+url.PathEscape(phone))
+	subscriber := NewSubscriber(s.t, "https://"+s.Host+"/"+url.PathEscape(phone))
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.subscribers[phone] = subscriber
+	return subscriber.Token
 }
 
-// Subscription returns a push token for any endpoint.
-func Subscription(t testing.TB, endpoint string) string {
-	t.Helper()
-	key, err := ecdh.P256().GenerateKey(rand.Reader)
-	check(t, err)
-	encode := base64.RawURLEncoding.EncodeToString
-	return fmt.Sprintf(`{"endpoint":%q,"keys":{"p256dh":%q,"auth":%q}}`, endpoint, encode(key.PublicKey().Bytes()), encode([]byte(rand.Text()[:16])))
+// Last returns what a phone's service worker has got with its last push.
+func (s *PushService) Last(phone string) string {
+	s.t.Helper()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.last[phone] == nil {
+		s.t.Fatalf("%s has had no push", phone)
+	}
+	return string(s.subscribers[phone].Open(s.t, s.last[phone]))
 }
 
 // Answer sets the HTTP status for later pushes. With 0 they get no answer.
