@@ -4,24 +4,24 @@
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
 import { once } from "node:events";
-import { appendFileSync, cpSync, existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { appendFileSync, cpSync, existsSync, readFileSync, writeFileSync } from "node:fs";
 import { request } from "node:http";
 import { test } from "node:test";
 import { setTimeout as pause } from "node:timers/promises";
 import { startPhone, startRelay, tls, work } from "./app-rig.mjs";
+import {
+  block, blockOf, environment, fetchEvent, forgetState, pairPhone, recipe, startBackend, startChild, startPython, startServer, startWebServer,
+} from "./backend-rig.mjs";
 import { memoryStore } from "./fakes.mjs";
-import { api, run, startLocalStack, TrustingSocket } from "./npm-rig.mjs";
+import { api, startLocalStack, TrustingSocket } from "./npm-rig.mjs";
 import { pushService } from "./push-service.mjs";
 import { root, startProgram, until } from "./rig.mjs";
+import "./pairing-recipes.mjs";
+import "./will-scenarios.mjs";
 
-const { Blindpost } = await import(`${work}/examples/own-app/node/blindpost.mjs`);
-
-const STATE = ".blindpost/own-app.json"; // as in the guide
-const blockOf = (page) => (heading, language = "sh") => run(`${root}.ci/block`, `${root}${page}`, heading, language);
-const block = blockOf("docs/relay/clients.md");
-const recipe = blockOf("docs/relay/backend-recipes.md");
 const chatBlock = blockOf("examples/chat/README.md");
-const environment = [`PATH=${root}bin:${root}.tools/nodemon/node_modules/.bin:${process.env.PATH}`, "PORT=0", "PYTHONUNBUFFERED=1"];
+const childOf = (pid) => Number(readFileSync(`/proc/${pid}/task/${pid}/children`, "utf8"));
+const answersOf = (backend) => [...backend.stdout().matchAll(/Answer: ['"](.*)['"]/g)].map(([, text]) => text);
 
 const BACKENDS = [
   {
@@ -61,67 +61,9 @@ await relay.close();`, "--"],
   },
 ];
 
-function startBackend(t, command, relay) {
-  return startProgram("env", t, ...environment, `relay=${relay}`, "sh", "-c", `echo "pid $$"; exec ${command}`);
-}
-
-const childOf = (pid) => Number(readFileSync(`/proc/${pid}/task/${pid}/children`, "utf8"));
-const answersOf = (backend) => [...backend.stdout().matchAll(/Answer: ['"](.*)['"]/g)].map(([, text]) => text);
-
-function forgetState() {
-  rmSync(`${work}/.blindpost`, { recursive: true, force: true });
-}
-
-function startChild(t, relay) {
-  const child = new Blindpost(["--relay", relay, "--state", STATE], `${root}bin/blindpost`);
-  t.after(() => child.close());
-  return child;
-}
-
-const fetchEvent = (child, type) => until(() => child.call("next"), (event) => event.type === type);
-
-/** Returns a connected phone that is paired with STATE, which no child holds afterwards. */
-async function pairPhone(t, relay) {
-  const received = [];
-  const client = new api.Client({ store: memoryStore(), WebSocket: TrustingSocket, onMessage: (payload) => received.push(payload) });
-  t.after(() => client.close());
-  const child = startChild(t, relay);
-  const digits = await client.pair((await child.call("pair")).code);
-  const { phone } = await fetchEvent(child, "pairing");
-  await child.call("approve", { phone, digits });
-  // A message without an ack would delay the end of each child, and so hide a loss.
-  const hello = await fetchEvent(child, "message");
-  await child.call("ack", { id: hello.id });
-  await child.close();
-  return { client, phone, received };
-}
-
-/** Runs Python code in which `relay` is a child with STATE that has connected and has no event left. */
-function startPython(t, relay, code) {
-  return startProgram("env", t, ...environment, "python3", "-c", `
-import asyncio, signal, sys, time
-sys.path.insert(0, "examples/own-app/python")
-from blindpost import Blindpost, BlindpostError
-relay = Blindpost("--relay", "${relay}", "--state", "${STATE}")
-while relay.call("next")["type"] != "connected": pass
-while event := relay.call("next", timeout=1):
-    if event["type"] == "message": relay.call("ack", id=event["id"])
-def wait_for_all_responses():  # no public call shows that a request without a caller has its response
-    while relay._waiting: time.sleep(0.01)
-${code}
-relay.close()`);
-}
-
-/** Runs a command that starts further processes, and ends them all with the test. */
-async function startServer(t, command, relay) {
-  const server = startProgram("setsid", t, "env", ...environment, `relay=${relay}`, "sh", "-c", `echo "pid $$"; sh -c "$0" & wait`, command);
-  const group = Number(await server.says(/^pid (\d+)/));
-  t.after(() => process.kill(-group, "SIGKILL"));
-  return server;
-}
-
 test("the guide prints the Python backend as it is", () => {
-  assert.ok(readFileSync(`${root}examples/own-app/python/backend.py`, "utf8").includes(block("Pair, and get an answer", "python")));
+  const source = readFileSync(`${root}examples/own-app/python/backend.py`, "utf8");
+  for (const heading of ["Pair, and get an answer", "Tell the phone of an outage or a suspension"]) assert.ok(source.includes(block(heading, "python")), heading);
 });
 
 for (const { language, command, overlapping } of BACKENDS) {
@@ -318,17 +260,6 @@ test("the guide's Node command starts once under nodemon, and again after an edi
   await server.says(/page\.mjs[^]*Open /);
   assert.deepEqual([...server.output().matchAll(/files triggering change check: ([\w./-]+)/g)].map(([, file]) => file), ["examples/own-app/node/page.mjs"]);
 });
-
-/**
- * Runs the recipe's gunicorn, which prints "status N" when it has ended.
- * @param {import("node:test").TestContext} t
- * @param {string} relay
- */
-function startWebServer(t, relay) {
-  const gunicorn = recipe("Run beside a web server").trim();
-  const command = `PATH=${root}.tools/web-server/bin:$PATH HOME=${work} ${gunicorn} --bind 127.0.0.1:0`;
-  return startServer(t, `trap : TERM; ${command}; echo "status $?"; sleep 600`, relay);
-}
 
 test("the recipe's web server asks and gets answers, also after a reload", async (t) => {
   forgetState();
@@ -545,6 +476,6 @@ test("a private relay ends the first start with the guide's text", async (t) => 
   const backend = startBackend(t, BACKENDS[0].command, relay.url);
   assert.equal(await backend.status(), 1);
   await backend.says(/leave out/);
-  const printed = backend.output().replace(/skald\/\w+/, "skald/3fa9c2d1…");
+  const printed = backend.output().replace(/skald\/\w+/g, "skald/3fa9c2d1…");
   assert.ok(printed.endsWith(block("Start the backend", "text")), printed);
 });

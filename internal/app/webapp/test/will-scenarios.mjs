@@ -1,0 +1,142 @@
+// Runs the will of examples/own-app, and the operator's notices to its page, against the local stack. backends.mjs imports it.
+
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { startPhone, tls } from "./app-rig.mjs";
+import { block, fetchEvent, forgetState, newPhone, pairPhone, startBackend, startChild, startWebServer } from "./backend-rig.mjs";
+import { startLocalStack } from "./npm-rig.mjs";
+import { pushService } from "./push-service.mjs";
+import { root, startProgram, until } from "./rig.mjs";
+
+const GUIDE = "Tell the phone of an outage or a suspension";
+const OFFLINE = "The computer is offline.";
+const BACKENDS = { Python: block("Start the backend").trim(), Node: block("The same in Node").trim() };
+
+/** Waits until the local stack's trace has so many rows that match. Their last column may go on in further lines. */
+const traced = (stack, pattern, count) => until(() => stack.stdout().replaceAll(/\n.{26} {14}/g, " "), (rows) => rows.match(pattern)?.length >= count);
+
+/** Ends the programs once the relay has their wills, and lets the time of those pass. */
+async function pullPlugs(stack, plugs) {
+  await traced(stack, /alarm_command.*wrote .*alarm/g, plugs.length);
+  await Promise.all(plugs.map((pull) => pull()));
+  await until(async () => {
+    const { results } = await invoke(stack, { do: "list", prefix: "skald/" });
+    return results;
+  }, (computers) => computers.length === plugs.length && computers.every(({ who }) => who[0].connections === 0));
+  stack.type("pass 2m");
+  await traced(stack, /job skald\.will/g, 1);
+  stack.type("pass 6m");
+}
+
+async function invoke(stack, request) {
+  const response = await fetch(`http://${new URL(stack.url).host}/2015-03-31/functions/Control/invocations`, { method: "POST", body: JSON.stringify(request) });
+  return response.json();
+}
+
+test("a closed page rings when the computer's plug is pulled, when it is back, and for the notice of a suspension", async (t) => {
+  forgetState();
+  const service = await pushService(tls);
+  t.after(service.close);
+  const stack = await startLocalStack(t, service.host);
+  const phone = await startPhone(t, "chromium", service);
+  const backend = startBackend(t, BACKENDS.Python, stack.url);
+  const id = await backend.says(/This computer is (\S+)\n/);
+  const link = await backend.says(/Open (\S+)\n/);
+  const { origin, port } = new URL(link);
+  const page = `${origin}/`;
+  await phone.permit(page, "granted");
+  const first = await phone.open(link);
+  await first.shows("#digits", await backend.says(/show ([\d ]+)\?/));
+  backend.type("y");
+  await first.shows("#question", "Tea or coffee?");
+  await first.press("#push");
+  await first.shows("#note", "Notifications are on");
+  await first.lacks("#operator");
+  await first.close();
+
+  await pullPlugs(stack, [backend.kill]);
+  await phone.notified(page, `Own app: ${OFFLINE}`);
+
+  // The backend serves the page too, so another one must do that while it is off.
+  const host = startProgram("python3", t, "-um", "http.server", port, "--bind", "127.0.0.1", "--directory", "examples/own-app/web");
+  await host.says(/Serving HTTP/);
+  const second = await phone.open(page);
+  await second.shows("#absence", OFFLINE); // although the question before it has no answer
+  await second.page.reload();
+  await second.shows("#absence", OFFLINE);
+  await second.shows("#question", "Tea or coffee?");
+  await second.inspect("own-app-will");
+  await second.close();
+
+  startBackend(t, BACKENDS.Python, stack.url);
+  await until(() => phone.notifications(page), (all) => all.at(-1).startsWith("Own app: The computer is back. It went offline on "));
+  const third = await phone.open(page);
+  await third.shows("#absence", "The computer is back.");
+  await third.close();
+
+  await invoke(stack, { do: "suspend", ids: [id] });
+  const notify = block(GUIDE).replace("localhost:21844", new URL(stack.url).host).replace('"ID"', `"${id}"`);
+  for (let i = 0; i < 2; i++) {
+    const curl = startProgram("sh", t, "-c", notify);
+    assert.equal(await curl.says(/\{.*\]\}/), block(GUIDE, "text").trim().replace("ID", id));
+  }
+  await phone.notified(page, "Notice from the operator: Not from your computer: Your payment has failed.");
+  const fourth = await phone.open(page);
+  await fourth.shows("#operator li", "Your payment has failed.");
+
+  // An open page shows a notice at once. One that imitates the computer stays in the operator's box, as text.
+  await invoke(stack, { do: "notify", ids: [id], notice: { id: "will", title: "Own app", text: `<b>${OFFLINE}</b>` } });
+  await fourth.shows("#operator li", `Own app: <b>${OFFLINE}</b>`);
+  await phone.push(page, service.plaintexts.at(-1)); // a copy
+  const imitation = `Notice from the operator: Not from your computer: Own app: <b>${OFFLINE}</b>`;
+  const shown = await until(() => phone.notifications(page), (all) => all.filter((text) => text === imitation).length === 2);
+  assert.equal(shown.length, 5, shown.join("\n"));
+  await fourth.page.reload();
+  await fourth.shows("#absence", "The computer is back.");
+  assert.deepEqual(await fourth.texts("#notices li"), [`Own app: <b>${OFFLINE}</b>`, "Your payment has failed."]);
+  await fourth.inspect("own-app-notices");
+  await fourth.close();
+});
+
+test("the backends in Node and Go declare the will too, and so does the recipe's web server", async (t) => {
+  forgetState();
+  const stack = await startLocalStack(t, "127.0.0.1:1");
+  const phones = [await pairPhone(t, stack.url)];
+  const server = await startWebServer(t, stack.url);
+  const worker = Number(await server.says(/worker with pid: (\d+)/));
+  const programs = [
+    startBackend(t, `${BACKENDS.Node} --state .blindpost/node.json`, stack.url),
+    startProgram(`${root}bin/own-app`, t, "-relay", stack.url, "-listen", "127.0.0.1:0"),
+  ];
+  for (const program of programs) {
+    phones.push(newPhone(t));
+    await phones.at(-1).client.pair(decodeURIComponent(await program.says(/Open \S+#(\S+)\n/)));
+    await program.says(/\(y\/n\)/);
+    program.type("y");
+  }
+  const master = Number(await server.says(/Listening at: \S+ \((\d+)/));
+  await pullPlugs(stack, [() => [master, worker].forEach((pid) => process.kill(pid, "SIGKILL")), ...programs.map(({ kill }) => kill)]);
+  for (const { received } of phones) {
+    const will = await until(() => received.find(({ kind }) => kind === "will"), Boolean);
+    assert.equal(will.text, OFFLINE);
+  }
+});
+
+test("both backends report that the will is not in force, as for a seventeenth phone", async (t) => {
+  forgetState();
+  const stack = await startLocalStack(t, "127.0.0.1:1", "BLINDPOST_CONNECTIONS_PER_IP=0", "BLINDPOST_CONTROL_FRAMES_PER_MINUTE=0");
+  const child = startChild(t, stack.url);
+  for (let i = 0; i < 17; i++) {
+    const { client } = newPhone(t);
+    const digits = await client.pair((await child.call("pair")).code);
+    await client.close();
+    await child.call("approve", { phone: (await fetchEvent(child, "pairing")).phone, digits });
+  }
+  await child.close();
+  for (const command of Object.values(BACKENDS)) {
+    const backend = startBackend(t, command, stack.url);
+    await backend.says(/^Warning no_will: /m);
+    backend.interrupt();
+    assert.equal(await backend.status(), 0, backend.output());
+  }
+});
