@@ -1,0 +1,76 @@
+// Gives each will one end. The computer's own end can come twice, expire, or never be sent. So the client also ends a
+// will when it learns in another way that the computer is back, and drops an end that would be the second.
+
+/** @import { Payload, WillEnd } from "./index.js" */
+
+/**
+ * @typedef {object} WillState It is saved in the same write as the unread messages that go with it.
+ * @property {boolean} [isOpen] The latest will has had no end.
+ * @property {number} [offlineSince] Of the computer's latest end. A repeated end has a new id, but the same time.
+ * @property {number} [selfEndedAt] When the client ended a will whose end from the computer has yet to come.
+ *
+ * @typedef {{will: WillState, payloads: Payload[]}} Step The next state, and the messages for the app.
+ */
+
+/** In milliseconds: how far the phone's clock may be behind the relay's. */
+const CLOCK_TOLERANCE = 3600000;
+
+/** @type {(payload: Payload) => boolean} Whether a message from the computer is the end of a will. */
+export const isWillEnd = ({ kind, offline_since: since }) => kind === "will_end" && typeof since === "number";
+
+/**
+ * Ends an open will without the computer's word.
+ * @param {WillState} will
+ * @returns {Step}
+ */
+export function afterReturn(will) {
+  if (!will.isOpen) return { will, payloads: [] };
+  /** @type {WillEnd} */
+  const end = { v: 1, kind: "will_end", id: crypto.randomUUID(), ts: Date.now() };
+  return { will: { ...will, isOpen: false, selfEndedAt: end.ts }, payloads: [end] };
+}
+
+/**
+ * A computer must connect to leave a new will, so that shows the end of the previous one.
+ * @param {WillState} will
+ * @param {Payload} payload A will that is no copy.
+ * @returns {Step}
+ */
+export function afterWill(will, payload) {
+  const ended = afterReturn(will);
+  return { will: { ...ended.will, isOpen: true }, payloads: [...ended.payloads, payload] };
+}
+
+/**
+ * An end without an open will still counts, unless it is a second one. The app may have seen the will in a push, after
+ * which it expired or a full mailbox dropped it.
+ * @param {WillState} will
+ * @param {Payload} end The computer's.
+ * @returns {Step}
+ */
+export function afterEnd(will, end) {
+  const offlineSince = Number(end.offline_since);
+  if (offlineSince === will.offlineSince) return { will, payloads: [] };
+  if (isSelfEnded(will, offlineSince - CLOCK_TOLERANCE)) return { will: { offlineSince }, payloads: [] };
+  return { will: { ...will, isOpen: false, offlineSince }, payloads: [end] };
+}
+
+/**
+ * Whether a pushed end is a second one. A later will and its end may be pushed while the store stays as it is, so this
+ * has no tolerance, which would hide that end.
+ * @param {WillState} will
+ * @param {Payload} end The computer's.
+ */
+export function isSecondEnd(will, end) {
+  const offlineSince = Number(end.offline_since);
+  return offlineSince === will.offlineSince || isSelfEnded(will, offlineSince);
+}
+
+/**
+ * Whether the client has ended the will of an absence that began at this time.
+ * @param {WillState} will
+ * @param {number} offlineSince
+ */
+function isSelfEnded({ isOpen, selfEndedAt = -Infinity }, offlineSince) {
+  return !isOpen && offlineSince < selfEndedAt;
+}
