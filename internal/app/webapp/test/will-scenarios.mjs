@@ -15,14 +15,11 @@ const BACKENDS = { Python: block("Start the backend").trim(), Node: block("The s
 /** Waits until the local stack's trace has so many rows that match. Their last column may go on in further lines. */
 const traced = (stack, pattern, count) => until(() => stack.stdout().replaceAll(/\n.{26} {14}/g, " "), (rows) => rows.match(pattern)?.length >= count);
 
-/** Ends the programs once the relay has their wills, and lets the time of those pass. */
-async function pullPlugs(stack, plugs) {
-  await traced(stack, /alarm_command.*wrote .*alarm/g, plugs.length);
-  await Promise.all(plugs.map((pull) => pull()));
-  await until(async () => {
-    const { results } = await invoke(stack, { do: "list", prefix: "skald/" });
-    return results;
-  }, (computers) => computers.length === plugs.length && computers.every(({ who }) => who[0].connections === 0));
+/** Ends the computers once the relay has their wills, and lets the time of those pass. */
+async function pullPlugs(stack, ids, kill) {
+  await traced(stack, /alarm_command.*wrote .*alarm/g, ids.length);
+  await kill();
+  await until(() => invoke(stack, { do: "show", ids }), ({ results }) => results.every(({ who }) => who[0].connections === 0));
   stack.type("pass 2m");
   await traced(stack, /job skald\.will/g, 1);
   stack.type("pass 6m");
@@ -54,7 +51,7 @@ test("a closed page rings when the computer's plug is pulled, when it is back, a
   await first.lacks("#operator");
   await first.close();
 
-  await pullPlugs(stack, [backend.kill]);
+  await pullPlugs(stack, [id], backend.kill);
   await phone.notified(page, `Own app: ${OFFLINE}`);
 
   // The backend serves the page too, so another one must do that while it is off.
@@ -102,20 +99,28 @@ test("the backends in Node and Go declare the will too, and so does the recipe's
   forgetState();
   const stack = await startLocalStack(t, "127.0.0.1:1");
   const phones = [await pairPhone(t, stack.url)];
+  const child = startChild(t, stack.url);
+  const ids = [(await child.call("status")).computer];
+  await child.close();
   const server = await startWebServer(t, stack.url);
-  const worker = Number(await server.says(/worker with pid: (\d+)/));
   const programs = [
     startBackend(t, `${BACKENDS.Node} --state .blindpost/node.json`, stack.url),
     startProgram(`${root}bin/own-app`, t, "-relay", stack.url, "-listen", "127.0.0.1:0"),
   ];
   for (const program of programs) {
+    const code = decodeURIComponent(await program.says(/Open \S+#(\S+)\n/));
+    ids.push(`skald/${JSON.parse(code).namespace_id}`);
     phones.push(newPhone(t));
-    await phones.at(-1).client.pair(decodeURIComponent(await program.says(/Open \S+#(\S+)\n/)));
+    await phones.at(-1).client.pair(code);
     await program.says(/\(y\/n\)/);
     program.type("y");
   }
+  await until(() => phones.every(({ client }) => client.isComputerOnline), Boolean); // the leap in time would end a handshake
   const master = Number(await server.says(/Listening at: \S+ \((\d+)/));
-  await pullPlugs(stack, [() => [master, worker].forEach((pid) => process.kill(pid, "SIGKILL")), ...programs.map(({ kill }) => kill)]);
+  await pullPlugs(stack, ids, () => {
+    process.kill(master, "SIGINT"); // a clean end is an absence too
+    return Promise.all(programs.map(({ kill }) => kill()));
+  });
   for (const { received } of phones) {
     const will = await until(() => received.find(({ kind }) => kind === "will"), Boolean);
     assert.equal(will.text, OFFLINE);
