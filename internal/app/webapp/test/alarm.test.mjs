@@ -71,6 +71,21 @@ test("the key of alarms opens nothing else, and no other key opens an alarm", as
   assert.deepEqual([s.record.log, s.warnings.length], [[], 3]);
 });
 
+test("a will and its end leave no entry and no warning, but their pushes say what has happened", async (t) => {
+  const s = await listed(t);
+  const will = s.sealAlarm({ v: 1, kind: "will", id: randomUUID(), ts: Date.now() - 400 * DAY, title: "For another app" });
+  const end = s.seal("will_end", { id: randomUUID(), offline_since: Date.now() - DAY });
+  const notices = [await s.noticeOf(will), await s.noticeOf(end)];
+  assert.deepEqual(notices.map(({ title, body, tag, silent }) => [title, body, tag, silent]), [
+    ["laptop", "The computer has lost its connection to the relay.", "will:ab", undefined],
+    ["laptop", "The computer is connected to the relay again.", "will:ab", undefined],
+  ]);
+  await s.deliver(will);
+  await s.deliver(end);
+  assert.deepEqual([s.record.log, s.record.alarms, s.warnings, s.computer.lost], [[], undefined, [], 0]);
+  assert.equal((await s.noticeOf(end)).silent, true);
+});
+
 const rows = (s) => (s.record.alarms ?? []).map(({ name }) => name);
 const unread = (s) => s.record.log.filter((entry) => entry.unread).map(({ title }) => title);
 const end = (name, how) => ({ title: `${how}: ${name}`, body: "", note_id: randomUUID(), alarm: name, alarm_end: how });

@@ -124,10 +124,10 @@ function readSent(bytes) {
   const { 2: auth, 12: message, 14: probe, 1000: envelope, 1001: ack } = decode(bytes);
   if (probe) return { probe: true };
   if (auth) {
-    const { 2: client, 3: pairing, 1000: acks, 1005: closeNotice } = decode(auth);
+    const { 2: client, 3: pairing, 1000: acks, 1005: closeNotice, 1007: operatorNotices } = decode(auth);
     const { 2: key, 3: token, 4: platform } = decode(pairing ?? client);
     const device = client && { token: text(token), platform };
-    return { auth: { role: pairing ? "pairing" : "client", key, acks: Boolean(acks), closeNotice: Boolean(closeNotice) }, device };
+    return { auth: { role: pairing ? "pairing" : "client", key, acks: Boolean(acks), closeNotice: Boolean(closeNotice) }, device, operatorNotices };
   }
   if (!envelope) return message ? { message: readMessage(bytes) } : { ack };
   const entries = decodeAll(envelope).filter(([n]) => n === 3).map(([, entry]) => {
