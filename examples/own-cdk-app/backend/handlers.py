@@ -108,12 +108,12 @@ def suspend(event: Json, _context: object) -> Json:
     if not call_for(device_id, do="suspend"):
         raise ValueError("the id must be that of a device that has signed up")
     phones = call_for(device_id, do="notify", notice=notice) or {}
-    # A push service has accepted those pushes. Whether a person has seen one, nobody knows.
     return {
         "status": "suspended",
-        "accepted": phones.get("count", 0),
+        "accepted": phones.get("count", 0),  # by a push service; nobody knows whether a person has seen it
         "pending": phones.get("pending", 0),
         "no_push": phones.get("no_push", 0),
+        "rate_limited": phones.get("rate_limited", 0),
     }
 
 

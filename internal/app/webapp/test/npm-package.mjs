@@ -99,6 +99,10 @@ for (const { name, takesLargeFrames, start } of RELAYS) {
 
     computer.type("Ready?");
     await first.shows("#question", "Ready?");
+    await first.fill("input", "x".repeat(70000));
+    await first.press("#answer");
+    await first.shows("#note", "ClientError");
+    await first.shows("#question", "Ready?"); // a refused answer leaves its question open
     await first.fill("input", "yes");
     await first.page.evaluate(answerWhenHidden);
     await phone.lock(first);
@@ -290,10 +294,10 @@ async function pairInNode(t, start, Socket = TrustingSocket) {
   return { service, relay, computer, client, store };
 }
 
-/** Runs in the page: it reads the example's store. */
+/** Runs in the page: it reads what the example has saved to show. */
 async function storedText() {
   const { indexedDBStore } = await import("./node_modules/blindpost-client/client/index.js");
-  return indexedDBStore("own-app").get();
+  return indexedDBStore("own-app-board").get();
 }
 
 /** Runs in the page: it taps Answer at the last moment before the example learns that it is hidden. */
