@@ -8,7 +8,7 @@ import { appendFileSync, cpSync, existsSync, readFileSync, writeFileSync } from 
 import { request } from "node:http";
 import { test } from "node:test";
 import { setTimeout as pause } from "node:timers/promises";
-import { startPhone, startRelay, tls, work } from "./app-rig.mjs";
+import { startPhone, startRelay, tls } from "./app-rig.mjs";
 import {
   block, blockOf, environment, fetchEvent, forgetState, pairPhone, recipe, startBackend, startChild, startPython, startServer, startWebServer,
 } from "./backend-rig.mjs";

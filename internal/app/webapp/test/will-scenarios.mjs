@@ -23,6 +23,7 @@ async function pullPlugs(stack, ids, kill) {
   stack.type("pass 2m");
   await traced(stack, /job skald\.will/g, 1);
   stack.type("pass 6m");
+  await traced(stack, /^done$/gm, 2);
 }
 
 async function invoke(stack, request) {
