@@ -101,6 +101,7 @@ test("a phone whose clock is slow drops the computer's end too", async (t) => {
   await p.start();
   p.arrive(will());
   p.announce(true);
+  await p.settle();
   p.arrive(end(NOW + 30 * MINUTE));
   assert.deepEqual(await p.take(), ["will", "own end"]);
 });
@@ -116,6 +117,23 @@ test("a will that has waited in the mailbox while the computer is back gets one 
       assert.ok(p.probes() <= maxProbes, `${p.probes()} requests for presence, want at most ${maxProbes}`);
     });
   }
+});
+
+test("the computer's end is preferred if it has arrived, although the relay's list is handled before it", async (t) => {
+  const p = await phone(t);
+  await p.start();
+  p.arrive(will(), end());
+  p.socket().post(presenceList(AGENT));
+  assert.deepEqual([await p.take(), p.probes()], [["will", "end"], 1]);
+});
+
+test("a list in the middle of a backlog does not end a later will", async (t) => {
+  const p = await phone(t);
+  await p.start();
+  p.arrive(will("first"));
+  p.socket().post(presenceList(AGENT));
+  p.arrive(will("second"));
+  assert.deepEqual(await p.take(), ["first", "own end", "second"]);
 });
 
 test("a will is not ended by what the client knew before it came", async (t) => {
