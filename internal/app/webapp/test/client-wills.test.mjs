@@ -271,8 +271,9 @@ test("a hidden page lets a will and the computer's end ring", async (t) => {
   const sealed = [will(), end()].map(p.seal);
   p.post(sealed[0]);
   p.announce(true);
-  p.post(sealed[1]);
   await until(() => client.isComputerOnline);
+  await client.connect(); // it ends after the steps that are waiting
+  p.post(sealed[1]);
   answerWith(p.socket(), results.accepted);
   await p.advance(6000);
   await sent;
