@@ -3,7 +3,8 @@
 //
 // A push is a hint and never the delivery itself: a message that the phone must not miss
 // is in its mailbox, so a lost push only costs time. The content of a push is the
-// ciphertext that the phone would get from its mailbox.
+// ciphertext that the phone would get from its mailbox. The exception is the operator's
+// [Notice], which is readable, and is only pushed.
 //
 // Tokens and payloads never appear in a log or an error. A Notification prints
 // and logs itself without them.
@@ -62,6 +63,8 @@ const (
 	Content Kind = iota + 1
 	// Wake only tells the app to connect.
 	Wake
+	// OperatorNotice carries a [Notice].
+	OperatorNotice
 )
 
 // String returns the name for logs and metrics.
@@ -71,6 +74,8 @@ func (k Kind) String() string {
 		return "content"
 	case Wake:
 		return "wake"
+	case OperatorNotice:
+		return "notice"
 	}
 	return "unknown"
 }
@@ -104,6 +109,9 @@ type Notification struct {
 	// TTL is how long the provider keeps the push for a phone that it cannot reach; 0
 	// means the provider's default.
 	TTL time.Duration
+	// NowOrNever takes the place of the TTL of a push for IOS. APNs then tries once and does not keep the push, so it
+	// displaces none that waits there.
+	NowOrNever bool
 	// Collapse, if set, makes a provider that holds several pushes with this value for a
 	// phone keep only the newest. It has at most 64 bytes.
 	Collapse string

@@ -24,7 +24,8 @@ type pairer struct {
 }
 
 // authPairing registers a client that has the token of an open window, or refuses it.
-func (pr *pairer) authPairing(ctx context.Context, c *core.Conn, a *skaldpb.AuthPairing) error {
+func (pr *pairer) authPairing(ctx context.Context, c *core.Conn, auth *skaldpb.Auth) error {
+	a := auth.GetPairing()
 	if fault := pairingFault(a); fault != "" {
 		return pr.refuse(ctx, c, rolePairing, codeBadRequest, fault)
 	}
@@ -48,7 +49,7 @@ func (pr *pairer) authPairing(ctx context.Context, c *core.Conn, a *skaldpb.Auth
 	if !hasRoom {
 		return pr.refuse(ctx, c, rolePairing, codeRateLimited, noRoomText)
 	}
-	p, err := pr.register(ctx, c, root, key, a)
+	p, err := pr.register(ctx, c, root, key, auth)
 	over, isQuota := errors.AsType[*quota.Error](err)
 	switch {
 	case isQuota:

@@ -36,9 +36,9 @@ type registration struct {
 //
 // A client that was a member starts over, even if it was authorised: its connection ends, and its
 // stored messages are dropped. They were encrypted with counters that both ends now reset.
-func (pr *pairer) register(ctx context.Context, c *core.Conn, agent *core.Member, key string, a *skaldpb.AuthPairing) (*registration, error) {
+func (pr *pairer) register(ctx context.Context, c *core.Conn, agent *core.Member, key string, auth *skaldpb.Auth) (*registration, error) {
 	for range pr.deps.attempts(ctx) {
-		p, err := pr.tryRegister(ctx, c, agent, key, a)
+		p, err := pr.tryRegister(ctx, c, agent, key, auth)
 		switch {
 		case err == nil:
 			return p, nil
@@ -70,7 +70,8 @@ var (
 )
 
 // tryRegister is one attempt of register.
-func (pr *pairer) tryRegister(ctx context.Context, c *core.Conn, agent *core.Member, key string, a *skaldpb.AuthPairing) (*registration, error) {
+func (pr *pairer) tryRegister(ctx context.Context, c *core.Conn, agent *core.Member, key string, auth *skaldpb.Auth) (*registration, error) {
+	a := auth.GetPairing()
 	// The lock only keeps handlers of this process from failing each other's conditions.
 	unlock, err := pr.mail.LockMailbox(ctx, agent.Group, agent.Key)
 	if err != nil {
@@ -114,7 +115,7 @@ func (pr *pairer) tryRegister(ctx context.Context, c *core.Conn, agent *core.Mem
 	if root.Suspended {
 		return nil, errSuspended
 	}
-	p, ops, err := pr.registerOps(c, root, m, key, a)
+	p, ops, err := pr.registerOps(c, root, m, key, auth)
 	if err != nil {
 		return nil, err
 	}
@@ -167,12 +168,16 @@ func (pr *pairer) restoreRegistration(ctx context.Context, agent, m *core.Member
 
 // registerOps returns the operations that queue the agent's notice and store the client as pending. m is the
 // client's existing item, which is replaced, or nil.
-func (pr *pairer) registerOps(c *core.Conn, root, m *core.Member, key string, a *skaldpb.AuthPairing) (*registration, []table.Op, error) {
+func (pr *pairer) registerOps(c *core.Conn, root, m *core.Member, key string, auth *skaldpb.Auth) (*registration, []table.Op, error) {
+	a := auth.GetPairing()
 	notice, ops, err := pr.noticeOps(root, a)
 	if err != nil {
 		return nil, nil, err
 	}
 	client := pr.pendingClient(c, root, m, a, notice.Seq())
+	if auth.GetOperatorNotices() {
+		client.Attrs[attrNotices] = table.Number(1)
+	}
 	// An item of another generation is left over from a deleted namespace.
 	wasMember := m != nil && m.Generation == root.Generation
 	var earlier *core.Member

@@ -14,6 +14,7 @@ import (
 	"blindpost/internal/test/skald/rawpeer"
 	"blindpost/shared/dialect/skald"
 	"blindpost/shared/lambda/wiring"
+	"blindpost/shared/push"
 	"blindpost/shared/relay/admin"
 )
 
@@ -139,12 +140,16 @@ func TestEnrollingAndCuttingOffNeedExactlyTheDocumentedPermissions(t *testing.T)
 		agent := e.dialAndAuthenticate(key, auth)
 		phoneKey := newIdentity("phone")
 		e.pair(agent, phoneKey)
-		phone := e.client(phoneKey, key.Namespace())
+		phone := e.askingClient(phoneKey, phoneKey.AsClient(key.Namespace()))
 		agent.WantOnline(phoneKey)
 		agent.message(phoneKey, "not acknowledged", false)
 		phone.wantMessage(key, "not acknowledged")
 		e.run(e.admin.Suspend, key)
 		e.wantSuspended(key)
+		notice := admin.Request{ID: skald.Group(key.Namespace()), Notice: push.Notice{ID: "1", Text: "Pay"}}
+		if done, err := e.admin.Notify(e.ctx, notice); err != nil || done.Count != 1 {
+			t.Errorf("Notify = %+v, %v, want one phone", done, err)
+		}
 		e.run(e.admin.Resume, key)
 		e.agent(key)
 

@@ -280,7 +280,9 @@ func (s *Sender) request(ctx context.Context, env Environment, n push.Notificati
 		h.Set("Apns-Push-Type", "background")
 		h.Set("Apns-Priority", "5") // the highest priority that APNs allows for this type
 	}
-	if n.TTL > 0 {
+	if n.NowOrNever {
+		h.Set("Apns-Expiration", "0")
+	} else if n.TTL > 0 {
 		h.Set("Apns-Expiration", strconv.FormatInt(now.Add(n.TTL).Unix(), 10))
 	}
 	if n.Collapse != "" {

@@ -221,6 +221,8 @@ func TestWhatIsPublished(t *testing.T) {
 			sns.Options{IOS: iosApp}, "APNS_SANDBOX", "APNS.PRIORITY=10 APNS.PUSH_TYPE=alert APNS_SANDBOX.TTL=1"},
 		{"iOS wake in the background", push.Notification{Platform: push.IOS, Kind: push.Wake, Payload: apns(`"content-available":1`)},
 			sns.Options{IOS: iosApp}, "APNS_SANDBOX", "APNS.PRIORITY=5 APNS.PUSH_TYPE=background"},
+		{"iOS notice that must not be kept", push.Notification{Platform: push.IOS, Kind: push.OperatorNotice, Payload: apns(`"alert":{}`), TTL: time.Hour, NowOrNever: true, Collapse: "id"},
+			sns.Options{IOS: iosApp}, "APNS_SANDBOX", "APNS.COLLAPSE_ID=id APNS.PRIORITY=10 APNS.PUSH_TYPE=alert APNS_SANDBOX.TTL=0"},
 		{"Android", push.Notification{Platform: push.Android, Payload: []byte(`{"fcmV1Message":{"message":{"data":{"c":"+/=\"<"}}}}`), TTL: 30 * 24 * time.Hour},
 			sns.Options{Android: androidApp}, "GCM", "FCM.TTL=1209600"},
 	} {

@@ -48,5 +48,5 @@
 // half of the delivery's time is left is not given up, but comes again in the next delivery.
 //
 // The dead-letter queue keeps the body of a message. It has no content, except that of a frame in
-// the ingress queue, which is encrypted end to end.
+// the ingress queue, which is encrypted end to end, and the readable words of an operator's notice.
 package sqs

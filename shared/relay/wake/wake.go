@@ -38,6 +38,8 @@ type Waker struct {
 	web       push.WebSender
 	trail     *trail.Log
 	locks     *keylock.Set
+	// process tells this run of the binary from earlier ones, whose jobs are lost. It is 0 on Lambda, where jobs last.
+	process int64
 
 	logged push.Told // when each kind of failure was last logged; it has a lock of its own
 }
@@ -52,6 +54,7 @@ func New(c core.Core, o Options) *Waker {
 		w.liveness = activityLiveness{c.Env, c.Protocols, c.Conns}
 	} else {
 		w.liveness = &pongLiveness{env: c.Env, jobs: c.Jobs, watched: map[gateway.Conn]silence{}}
+		w.process = c.Env.Now().UnixNano()
 	}
 	core.HandleJob(c.Jobs, w.pushJob)
 	core.HandleJob(c.Jobs, w.liveness.silentJob)
