@@ -11,6 +11,7 @@ import (
 	"github.com/coder/websocket"
 	"google.golang.org/protobuf/proto"
 
+	"blindpost/internal/test/emulator/pushtest"
 	"blindpost/internal/test/rig"
 	"blindpost/internal/test/skald/rawpeer"
 	"blindpost/internal/util/port"
@@ -132,12 +133,14 @@ func TestBinaryPushesNotices(t *testing.T) {
 	notify(keyless, newCustomer(t, keyless, skaldpb.Platform_PLATFORM_ANDROID, androidToken), "1", "1 cannot ring")
 
 	// A restart keeps the outcomes and loses the retries, so a repeat makes the next attempt at once.
-	p.fcm.Fail(http.StatusServiceUnavailable)
+	p.fcm.Inject(func() pushtest.Fault { return pushtest.Fault{Status: http.StatusServiceUnavailable} })
 	notify(r, android, "2", "0 pushed, 1 pending")
+	p.fcm.Inject(nil)
+	p.fcm.Forget()
 	r.Restart(t)
 	notify(r, android, "1", "1 pushed")
 	notify(r, android, "2", "1 pushed")
-	if got := p.fcm.Sent(); len(got) != 2 {
-		t.Errorf("FCM got %d more pushes, want the failed one and its repeat", len(got))
+	if got := p.fcm.Sent(); len(got) != 1 {
+		t.Errorf("FCM got %d more pushes, want only that of the pending notice", len(got))
 	}
 }
