@@ -58,6 +58,10 @@ func (s *server) command(ctx context.Context, line string) error {
 		if err != nil {
 			return err
 		}
+		if d < 0 { // a script that begins with this can end at the time of its clients' clocks
+			s.ahead.Add(int64(d))
+			return nil
+		}
 		return s.pass(ctx, d)
 	default:
 		return fmt.Errorf("unknown command %q", verb)

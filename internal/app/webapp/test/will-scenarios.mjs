@@ -15,6 +15,14 @@ const BACKENDS = { Python: block("Start the backend").trim(), Node: block("The s
 /** Waits until the local stack's trace has so many rows that match. Their last column may go on in further lines. */
 const traced = (stack, pattern, count) => until(() => stack.stdout().replaceAll(/\n.{26} {14}/g, " "), (rows) => rows.match(pattern)?.length >= count);
 
+/** The stack starts with a slow clock, because a computer holds back the end of its will while its own clock is behind. */
+async function startStack(t, pushHost) {
+  const stack = await startLocalStack(t, pushHost);
+  stack.type("pass -8m");
+  await traced(stack, /^done$/gm, 1);
+  return stack;
+}
+
 /** Ends the computers once the relay has their wills, and lets the time of those pass. */
 async function pullPlugs(stack, ids, kill) {
   await traced(stack, /alarm_command.*wrote .*alarm/g, ids.length);
@@ -23,7 +31,7 @@ async function pullPlugs(stack, ids, kill) {
   stack.type("pass 2m");
   await traced(stack, /job skald\.will/g, 1);
   stack.type("pass 6m");
-  await traced(stack, /^done$/gm, 2);
+  await traced(stack, /^done$/gm, 3);
 }
 
 async function invoke(stack, request) {
@@ -35,7 +43,7 @@ test("a closed page rings when the computer's plug is pulled, when it is back, a
   forgetState();
   const service = await pushService(tls);
   t.after(service.close);
-  const stack = await startLocalStack(t, service.host);
+  const stack = await startStack(t, service.host);
   const phone = await startPhone(t, "chromium", service);
   const backend = startBackend(t, BACKENDS.Python, stack.url);
   const id = await backend.says(/This computer is (\S+)\n/);
@@ -98,7 +106,7 @@ test("a closed page rings when the computer's plug is pulled, when it is back, a
 
 test("the backends in Node and Go declare the will too, and so does the recipe's web server", async (t) => {
   forgetState();
-  const stack = await startLocalStack(t, "127.0.0.1:1");
+  const stack = await startStack(t, "127.0.0.1:1");
   const phones = [await pairPhone(t, stack.url)];
   const child = startChild(t, stack.url);
   const ids = [(await child.call("status")).computer];
