@@ -157,7 +157,7 @@ os.read(reported, 1)
 print(relay.call("status")["phones"])
 relay.close()
 print("closed")`);
-  await program.says(/refused\n\[\]\nclosed\n/);
+  await until(program.stdout, (all) => all === "refused\n[]\nclosed\n"); // Python's warning about the fork can split a line of the merged output
   program.input("");
 });
 
