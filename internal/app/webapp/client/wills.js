@@ -7,13 +7,13 @@
  * @typedef {object} WillState It is saved in the same write as the unread messages that go with it.
  * @property {boolean} [isOpen] The latest will has had no end.
  * @property {number} [offlineSince] Of the computer's latest end. A repeated end has a new id, but the same time.
- * @property {number} [selfEndedAt] When the client ended a will whose end from the computer has yet to come.
+ * @property {number} [selfEndedAt] When the client last ended a will itself.
  *
  * @typedef {{will: WillState, payloads: Payload[]}} Step The next state, and the messages for the app.
  */
 
-/** In milliseconds: how far the phone's clock may be behind the relay's. */
-const CLOCK_TOLERANCE = 3600000;
+/** In milliseconds: how far the phone's clock may be behind the relay's. With a slower one, the phone reads no end at all. */
+const CLOCK_TOLERANCE = 7 * 86400000;
 
 /** @type {(payload: Payload) => boolean} Whether a message from the computer is the end of a will. */
 export const isWillEnd = ({ kind, offline_since: since }) => kind === "will_end" && typeof since === "number";
@@ -51,8 +51,8 @@ export function afterWill(will, payload) {
 export function afterEnd(will, end) {
   const offlineSince = Number(end.offline_since);
   if (offlineSince === will.offlineSince) return { will, payloads: [] };
-  if (isSelfEnded(will, offlineSince - CLOCK_TOLERANCE)) return { will: { offlineSince }, payloads: [] };
-  return { will: { ...will, isOpen: false, offlineSince }, payloads: [end] };
+  const isSecond = isSelfEnded(will, offlineSince - CLOCK_TOLERANCE);
+  return { will: { ...will, isOpen: false, offlineSince }, payloads: isSecond ? [] : [end] };
 }
 
 /**

@@ -96,13 +96,13 @@ test("the client ends a will when the computer comes online, and drops the compu
   assert.deepEqual([await p.take(), p.errors], [["own end"], []]);
 });
 
-test("a phone whose clock is slow drops the computer's end too", async (t) => {
+test("a phone whose clock is days slow drops the computer's end too", async (t) => {
   const p = await phone(t);
   await p.start();
   p.arrive(will());
   p.announce(true);
   await p.settle();
-  p.arrive(end(NOW + 30 * MINUTE));
+  p.arrive({ ...end(NOW + 6 * DAY), ts: NOW + 6 * DAY + 10 * MINUTE });
   assert.deepEqual(await p.take(), ["will", "own end"]);
 });
 
@@ -166,6 +166,16 @@ test("a will ends the previous one, whose end is lost or comes late", async (t) 
       assert.deepEqual(await p.take(), ["first", "own end", "second", "end"]);
     });
   }
+});
+
+test("the client drops the computer's ends of two wills that it has ended", async (t) => {
+  const p = await phone(t);
+  await p.start();
+  p.arrive(will("first"), will("second"));
+  p.announce(true);
+  await p.settle();
+  p.arrive(end(NOW - DAY), end()); // the computer lost its connection before the first had left, and has held it
+  assert.deepEqual(await p.take(), ["first", "own end", "second", "own end"]);
 });
 
 test("a copy of a will does not follow its end, and a copy of an end does not end the next will", async (t) => {
@@ -238,7 +248,7 @@ test("a will that was seen only in a push gets one end", async (t) => {
 
   p.arrive(will("withdrawn"));
   assert.deepEqual(await p.take(), ["withdrawn", "own end"]);
-  p.arrive(end(NOW + DAY));
+  p.arrive(end(NOW + 8 * DAY));
   assert.deepEqual(await p.take(), ["end"], "the end of a later absence is not taken for that of the withdrawn will");
 });
 
