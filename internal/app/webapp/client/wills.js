@@ -51,26 +51,7 @@ export function afterWill(will, payload) {
 export function afterEnd(will, end) {
   const offlineSince = Number(end.offline_since);
   if (offlineSince === will.offlineSince) return { will, payloads: [] };
-  const isSecond = isSelfEnded(will, offlineSince - CLOCK_TOLERANCE);
+  const { isOpen, selfEndedAt = -Infinity } = will;
+  const isSecond = !isOpen && offlineSince < selfEndedAt + CLOCK_TOLERANCE;
   return { will: { ...will, isOpen: false, offlineSince }, payloads: isSecond ? [] : [end] };
-}
-
-/**
- * Whether a pushed end is a second one. A later will and its end may be pushed while the store stays as it is, so this
- * has no tolerance, which would hide that end.
- * @param {WillState} will
- * @param {Payload} end The computer's.
- */
-export function isSecondEnd(will, end) {
-  const offlineSince = Number(end.offline_since);
-  return offlineSince === will.offlineSince || isSelfEnded(will, offlineSince);
-}
-
-/**
- * Whether the client has ended the will of an absence that began at this time.
- * @param {WillState} will
- * @param {number} offlineSince
- */
-function isSelfEnded({ isOpen, selfEndedAt = -Infinity }, offlineSince) {
-  return !isOpen && offlineSince < selfEndedAt;
 }

@@ -252,20 +252,27 @@ test("a will that was seen only in a push gets one end", async (t) => {
   assert.deepEqual(await p.take(), ["end"], "the end of a later absence is not taken for that of the withdrawn will");
 });
 
-test("a push has content until onMessage has finished with its will, or with any end of that", async (t) => {
+test("a push has content until onMessage has finished with its will", async (t) => {
   const p = await phone(t);
   const blocked = await p.start({ onMessage: () => new Promise(() => {}) });
   const payload = will();
   p.arrive(payload);
   p.announce(true);
   await until(() => blocked.isComputerOnline && acknowledged(p.socket()) === 1);
-  assert.deepEqual([await p.pushed(payload), (await p.pushed(end())).text], [payload, "end"]);
+  assert.deepEqual(await p.pushed(payload), payload);
   await p.start();
   assert.deepEqual(await p.take(), ["will", "own end"]);
-  assert.deepEqual([await p.pushed(payload), await p.pushed(end())], [undefined, undefined]);
+  assert.equal(await p.pushed(payload), undefined);
+});
 
-  // The app is closed before the computer's end has come, and the computer leaves again at once.
-  for (const later of [will(), end(NOW + 1000)]) assert.deepEqual(await p.pushed(later), later);
+test("a phone whose clock is fast reads the pushed end of a will that follows its own end", async (t) => {
+  const p = await phone(t);
+  const client = await p.start();
+  p.arrive(will());
+  p.announce(true);
+  assert.deepEqual(await p.take(), ["will", "own end"]);
+  await client.close();
+  for (const later of [will(), end(NOW - MINUTE)]) assert.deepEqual(await p.pushed(later), later);
 });
 
 test("a hidden page lets a will and the computer's end ring", async (t) => {
