@@ -7,13 +7,13 @@
  * @typedef {object} WillState It is saved in the same write as the unread messages that go with it.
  * @property {boolean} [isOpen] The latest will has had no end.
  * @property {number} [offlineSince] Of the computer's latest end. A repeated end has a new id, but the same time.
- * @property {number} [selfEndedAt] When the client ended a will whose end from the computer has yet to come.
+ * @property {number} [selfEndedAt] When the client last ended a will itself.
  *
  * @typedef {{will: WillState, payloads: Payload[]}} Step The next state, and the messages for the app.
  */
 
-/** In milliseconds: how far the phone's clock may be behind the relay's. */
-const CLOCK_TOLERANCE = 3600000;
+/** In milliseconds: how far the phone's clock may be behind the relay's. With a slower one, the phone reads no end at all. */
+const CLOCK_TOLERANCE = 7 * 86400000;
 
 /** @type {(payload: Payload) => boolean} Whether a message from the computer is the end of a will. */
 export const isWillEnd = ({ kind, offline_since: since }) => kind === "will_end" && typeof since === "number";
@@ -51,26 +51,7 @@ export function afterWill(will, payload) {
 export function afterEnd(will, end) {
   const offlineSince = Number(end.offline_since);
   if (offlineSince === will.offlineSince) return { will, payloads: [] };
-  if (isSelfEnded(will, offlineSince - CLOCK_TOLERANCE)) return { will: { offlineSince }, payloads: [] };
-  return { will: { ...will, isOpen: false, offlineSince }, payloads: [end] };
-}
-
-/**
- * Whether a pushed end is a second one. A later will and its end may be pushed while the store stays as it is, so this
- * has no tolerance, which would hide that end.
- * @param {WillState} will
- * @param {Payload} end The computer's.
- */
-export function isSecondEnd(will, end) {
-  const offlineSince = Number(end.offline_since);
-  return offlineSince === will.offlineSince || isSelfEnded(will, offlineSince);
-}
-
-/**
- * Whether the client has ended the will of an absence that began at this time.
- * @param {WillState} will
- * @param {number} offlineSince
- */
-function isSelfEnded({ isOpen, selfEndedAt = -Infinity }, offlineSince) {
-  return !isOpen && offlineSince < selfEndedAt;
+  const { isOpen, selfEndedAt = -Infinity } = will;
+  const isSecond = !isOpen && offlineSince < selfEndedAt + CLOCK_TOLERANCE;
+  return { will: { ...will, isOpen: false, offlineSince }, payloads: isSecond ? [] : [end] };
 }

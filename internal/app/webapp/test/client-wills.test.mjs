@@ -96,13 +96,13 @@ test("the client ends a will when the computer comes online, and drops the compu
   assert.deepEqual([await p.take(), p.errors], [["own end"], []]);
 });
 
-test("a phone whose clock is slow drops the computer's end too", async (t) => {
+test("a phone whose clock is days slow drops the computer's end too", async (t) => {
   const p = await phone(t);
   await p.start();
   p.arrive(will());
   p.announce(true);
   await p.settle();
-  p.arrive(end(NOW + 30 * MINUTE));
+  p.arrive({ ...end(NOW + 6 * DAY), ts: NOW + 6 * DAY + 10 * MINUTE });
   assert.deepEqual(await p.take(), ["will", "own end"]);
 });
 
@@ -166,6 +166,16 @@ test("a will ends the previous one, whose end is lost or comes late", async (t) 
       assert.deepEqual(await p.take(), ["first", "own end", "second", "end"]);
     });
   }
+});
+
+test("the client drops the computer's ends of two wills that it has ended", async (t) => {
+  const p = await phone(t);
+  await p.start();
+  p.arrive(will("first"), will("second"));
+  p.announce(true);
+  await p.settle();
+  p.arrive(end(NOW - DAY), end()); // the computer lost its connection before the first had left, and has held it
+  assert.deepEqual(await p.take(), ["first", "own end", "second", "own end"]);
 });
 
 test("a copy of a will does not follow its end, and a copy of an end does not end the next will", async (t) => {
@@ -238,24 +248,31 @@ test("a will that was seen only in a push gets one end", async (t) => {
 
   p.arrive(will("withdrawn"));
   assert.deepEqual(await p.take(), ["withdrawn", "own end"]);
-  p.arrive(end(NOW + DAY));
+  p.arrive(end(NOW + 8 * DAY));
   assert.deepEqual(await p.take(), ["end"], "the end of a later absence is not taken for that of the withdrawn will");
 });
 
-test("a push has content until onMessage has finished with its will, or with any end of that", async (t) => {
+test("a push has content until onMessage has finished with its will", async (t) => {
   const p = await phone(t);
   const blocked = await p.start({ onMessage: () => new Promise(() => {}) });
   const payload = will();
   p.arrive(payload);
   p.announce(true);
   await until(() => blocked.isComputerOnline && acknowledged(p.socket()) === 1);
-  assert.deepEqual([await p.pushed(payload), (await p.pushed(end())).text], [payload, "end"]);
+  assert.deepEqual(await p.pushed(payload), payload);
   await p.start();
   assert.deepEqual(await p.take(), ["will", "own end"]);
-  assert.deepEqual([await p.pushed(payload), await p.pushed(end())], [undefined, undefined]);
+  assert.equal(await p.pushed(payload), undefined);
+});
 
-  // The app is closed before the computer's end has come, and the computer leaves again at once.
-  for (const later of [will(), end(NOW + 1000)]) assert.deepEqual(await p.pushed(later), later);
+test("a phone whose clock is fast reads the pushed end of a will that follows its own end", async (t) => {
+  const p = await phone(t);
+  const client = await p.start();
+  p.arrive(will());
+  p.announce(true);
+  assert.deepEqual(await p.take(), ["will", "own end"]);
+  await client.close();
+  for (const later of [will(), end(NOW - MINUTE)]) assert.deepEqual(await p.pushed(later), later);
 });
 
 test("a hidden page lets a will and the computer's end ring", async (t) => {
