@@ -136,7 +136,7 @@ func TestBinaryPushesNotices(t *testing.T) {
 	p.fcm.Inject(func() pushtest.Fault { return pushtest.Fault{Status: http.StatusServiceUnavailable} })
 	notify(r, android, "2", "0 pushed, 1 pending")
 	p.fcm.Inject(nil)
-	p.fcm.Forget()
+	p.fcm.Sent() // drops the failed push
 	r.Restart(t)
 	notify(r, android, "1", "1 pushed")
 	notify(r, android, "2", "1 pushed")
