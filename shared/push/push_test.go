@@ -48,7 +48,7 @@ func TestNames(t *testing.T) {
 		want  string
 	}{
 		{push.IOS, "ios"}, {push.Android, "android"}, {push.Platform(0), "unknown"}, {push.Web, "web"}, {push.Platform(4), "unknown"},
-		{push.Content, "content"}, {push.Wake, "wake"}, {push.Kind(0), "unknown"}, {push.Kind(3), "unknown"},
+		{push.Content, "content"}, {push.Wake, "wake"}, {push.OperatorNotice, "notice"}, {push.Kind(0), "unknown"}, {push.Kind(4), "unknown"},
 	}
 	for _, tt := range tests {
 		if got := tt.value.String(); got != tt.want {
