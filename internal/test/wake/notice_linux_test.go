@@ -132,12 +132,12 @@ func TestBinaryPushesNotices(t *testing.T) {
 	keyless := p.serve(t, "--push-gateway", "https://"+r.Address, "--push-gateway-token-file", p.file("bearer"))
 	notify(keyless, newCustomer(t, keyless, skaldpb.Platform_PLATFORM_ANDROID, androidToken), "1", "1 cannot ring")
 
-	// A restart keeps the outcomes and loses the retries, so a repeat makes the next attempt at once.
+	// A new process has the outcomes but not the retries, so a repeat makes the next attempt at once.
 	p.fcm.Inject(func() pushtest.Fault { return pushtest.Fault{Status: http.StatusServiceUnavailable} })
 	notify(r, android, "2", "0 pushed, 1 pending")
 	p.fcm.Inject(nil)
 	p.fcm.Sent() // drops the failed push
-	r.Restart(t)
+	r.Kill(t)
 	notify(r, android, "1", "1 pushed")
 	notify(r, android, "2", "1 pushed")
 	if got := p.fcm.Sent(); len(got) != 1 {
