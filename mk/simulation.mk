@@ -4,10 +4,10 @@
 SEEDS ?= 100000
 DIALECT ?= skald
 # START=n repeats a run. TABLE=bolt runs it over a file, TABLE=dynamo (Skald only) over an emulator of DynamoDB.
-sim: ## simulate SEEDS new schedules, or replay SEED=n; DIALECT selects skald, agentknock, aelos, inbox or alarm
+sim: ## simulate SEEDS new schedules, or replay SEED=n; DIALECT selects skald, agentknock, aelos, inbox or alarm, which includes wills
 	@echo '$(if $(SEED),seed $(SEED),seeds from $(START) on, again with: make sim START=$(START) SEEDS=$(SEEDS) DIALECT=$(DIALECT) TABLE=$(TABLE))'
 	@SEED=$(SEED) SEEDS=$(SEEDS) TABLE=$(TABLE) \
-	  $(GO) test $(if $(filter dynamo,$(TABLE)),-tags aws) $(if $(filter inbox,$(DIALECT)),./internal/app/inbox,./internal/test/$(DIALECT)/sim) -run '^TestSimulation$$' -count=1 -timeout 0 -v
+	  $(GO) test $(if $(filter dynamo,$(TABLE)),-tags aws) $(if $(filter inbox,$(DIALECT)),./internal/app/inbox,./internal/test/$(DIALECT)/sim) -run '^Test(Will)?Simulation$$' -count=1 -timeout 0 -v
 
 sometimes: ## simulate the three protocols and the alarms, each with a third of SEEDS schedules; fails if none of them reaches a branch that is marked as rare
 	rm -rf bin/sometimes

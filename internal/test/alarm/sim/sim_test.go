@@ -1,6 +1,7 @@
 // Package sim simulates the alarms of the Skald dialect in package engine. An agent checks in, cancels, starts jobs that
 // hang and replaces a phone, while sweeps crash, the relay is down, and its clock is set. model_test.go, repeats_test.go
 // and renewals_test.go have what must hold, and computer_test.go lets package inbox decide what the agent does after a list.
+// will_test.go has a second world, whose agent has a will.
 package sim
 
 import (
