@@ -57,6 +57,8 @@ type hooks struct {
 	acks bool
 	// agentAcks does the same with agents. The test must answer their envelopes itself.
 	agentAcks bool
+	// will, if set, is shown to agents in their AuthOk.
+	will *skaldpb.Alarm
 	// text makes new connections carry base64 text, as API Gateway does.
 	text bool
 }
@@ -316,6 +318,7 @@ func (p *fakePeer) admit(auth *skaldpb.Auth, nonce []byte) string {
 		ok.GetAuthOk().Acks = r.hooks.acks
 	case "agent":
 		ok.GetAuthOk().Acks = r.hooks.agentAcks
+		ok.GetAuthOk().Will = r.hooks.will
 	}
 	if old := ns.online[p.key]; old != nil {
 		go old.ws.Close(4001, "replaced")

@@ -110,6 +110,8 @@ type State struct {
 	Window *Window
 	// PairedAgent is nil for an agent, and for a client that is not paired.
 	PairedAgent *PairedAgent
+	// Wills has the ids of the last messages of [KindWill] that a client has received, the oldest first.
+	Wills []string
 }
 
 // LogValue hides the seed, which a JSON log would otherwise show.
@@ -119,6 +121,7 @@ func (s State) LogValue() slog.Value {
 
 func (s State) clone() State {
 	s.Peers = slices.Clone(s.Peers)
+	s.Wills = slices.Clone(s.Wills)
 	if s.Window != nil {
 		w := *s.Window
 		s.Window = &w

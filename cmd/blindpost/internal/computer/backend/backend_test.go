@@ -121,8 +121,13 @@ func start(w *bubble.World, state string) *harness.Backend {
 }
 
 func startWith(w *bubble.World, state string, dial skald.DialOptions) *harness.Backend {
+	return startChild(w, Options{State: state, Dial: dial})
+}
+
+func startChild(w *bubble.World, o Options) *harness.Backend {
+	o.Relay = "ws://localhost"
 	p := harness.Go(w.T, "agent --json", func(ctx context.Context, in io.Reader, out io.Writer) int {
-		return Run(ctx, cli.Env{Stdin: in, Stdout: out, Stderr: out}, Options{Relay: "ws://localhost", State: state, Dial: dial})
+		return Run(ctx, cli.Env{Stdin: in, Stdout: out, Stderr: out}, o)
 	})
 	p.Patience = time.Hour
 	return &harness.Backend{Process: p}

@@ -322,6 +322,21 @@ func TestChatSaysThatAMailboxIsFull(t *testing.T) {
 	wantTimes(t, agent, 1, "the relay keeps this")
 }
 
+func TestAWrongWillIsAUsageError(t *testing.T) {
+	state := filepath.Join(t.TempDir(), "s.json")
+	for want, args := range map[string][]string{
+		"need --json":           {"--will-after=10m"},
+		"needs --will-after":    {"--json", "--will-body={}"},
+		"from three minutes":    {"--json", "--will-after=2m"},
+		"to 35 days":            {"--json", "--will-after=36d"},
+		"must be a JSON object": {"--json", "--will-after=10m", "--will-body=offline"},
+	} {
+		wrong := start(t, "agent", RunAgent, append(args, "--state", state)...)
+		wrong.Ends(2)
+		wrong.Line(want)
+	}
+}
+
 func TestChatFlags(t *testing.T) {
 	commands := map[string]func(context.Context, cli.Env, []string) int{"agent": RunAgent, "client": RunClient}
 	for name, run := range commands {
