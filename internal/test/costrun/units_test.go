@@ -47,10 +47,6 @@ func TestUnitPrices(t *testing.T) {
 		connect = visited.beyond(connected, thousand)
 		pushed  = woken.beyond(visited, thousand)
 	)
-	page, err := os.ReadFile("../../../docs/relay/aws-cost.md")
-	if err != nil {
-		t.Fatal(err)
-	}
 	for unit, want := range map[string]charge{
 		"a computer that is connected for a month":                        month,
 		"1,000 connects of a phone":                                       connect,
@@ -58,19 +54,32 @@ func TestUnitPrices(t *testing.T) {
 		"1,000 stored messages to a connected peer":                       stored.beyond(opened, thousand),
 		"1,000 stored messages to a phone that is away, with a push each": pushed,
 	} {
-		row := regexp.MustCompile(regexp.QuoteMeta(unit) + ` \| ([0-9.]+) \| ([0-9.]+) \|`).FindSubmatch(page)
-		if row == nil || !isAbout(row[1], want.bill) || !isAbout(row[2], want.brake) {
-			t.Errorf("docs/relay/aws-cost.md must have the row %q", fmt.Sprintf("| %s | %.2g | %.2g |", unit, want.bill, want.brake))
-		}
+		wantUnitPrice(t, unit, want)
 	}
 
 	// The page's example: 2,000 computers, each with 10 pushed messages and 5 connects of a phone a day.
 	const computers = 2000
 	bill := computers * (month.bill + daysAMonth*(10*pushed.bill+5*connect.bill)/1000)
 	centsADay := 100 * computers * (month.brake/daysAMonth + (10*pushed.brake+5*connect.brake)/1000)
-	example := regexp.MustCompile(`about (\d+) a month. The brake counts about (\d+) cents a day`).FindSubmatch(page)
+	example := regexp.MustCompile(`about (\d+) a month. The brake counts about (\d+) cents a day`).FindSubmatch(unitPricesPage(t))
 	if example == nil || !isAbout(example[1], bill) || !isAbout(example[2], centsADay) {
 		t.Errorf("the example in docs/relay/aws-cost.md must come to %.0f USD a month, and %.0f cents a day for the brake", bill, centsADay)
+	}
+}
+
+func unitPricesPage(t *testing.T) []byte {
+	page, err := os.ReadFile("../../../docs/relay/aws-cost.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	return page
+}
+
+func wantUnitPrice(t *testing.T, unit string, want charge) {
+	t.Helper()
+	row := regexp.MustCompile(regexp.QuoteMeta(unit) + ` \| ([0-9.]+) \| ([0-9.]+) \|`).FindSubmatch(unitPricesPage(t))
+	if row == nil || !isAbout(row[1], want.bill) || !isAbout(row[2], want.brake) {
+		t.Errorf("docs/relay/aws-cost.md must have the row %q", fmt.Sprintf("| %s | %.2g | %.2g |", unit, want.bill, want.brake))
 	}
 }
 

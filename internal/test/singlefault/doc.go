@@ -7,7 +7,7 @@
 // Random faults seldom hit the one call that matters, which is why every call gets its turn. The call fails, loses its
 // answer, hangs or kills its process. Calls to a Web Push service count too. The scenarios in singlefault_test.go cover
 // pairing, phones that sleep or vanish, reconnecting, revocation, a stalled backlog, outages of a Web Push service, an
-// alarm, Agentknock and Aelos.
+// alarm, a will, Agentknock and Aelos.
 //
 // One fault never fills the invocations of a function, and never reaches the limits of retries. So further tests keep
 // trouble up for minutes. In outage_test.go a service hangs for five minutes from each call of a scenario on, for
