@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -26,6 +27,9 @@ const NoticesPerDay = 20
 
 // noticeLease is how long a claim holds. No job runs longer.
 const noticeLease = gateway.MaxHandlerTime
+
+// noticeSlots is how many retries after a slow failure run at once in the whole relay.
+const noticeSlots = 2
 
 // Attributes of a notice's record; see noticeRecord.
 const (
@@ -132,6 +136,19 @@ func (w *Waker) saveNotice(ctx context.Context, r noticeRecord, conds ...table.C
 		return fmt.Errorf("write the record of a notice: %w", err)
 	}
 	return nil
+}
+
+// takeSlot occupies the slot that the notice with this key belongs to, and fails if another job has it.
+//
+// No caller waits for a retry, so nothing else paces it. While a push service hangs, the first, second and third retries
+// of a broadcast would each occupy as many handlers as its first attempts do, and others' frames would wait behind them.
+func (w *Waker) takeSlot(ctx context.Context, notice table.Key) (free func(), _ error) {
+	key := table.Key{Partition: "notice/slots", Sort: strconv.Itoa(int(notice.Sort[0]) % noticeSlots)}
+	take := table.Op{Action: table.Put, Key: key, Conds: []table.Cond{table.IfAbsent()}, Expires: w.env.Now().Add(noticeLease)}
+	_, err := w.env.Table.Write(ctx, take)
+	return func() {
+		_, _ = w.env.Table.Write(ctx, table.Op{Action: table.Delete, Key: key}) // if this fails, the item expires
+	}, err
 }
 
 // countNotice adds the notice with this key to today's list of its token, and reports false if that is full. With a
