@@ -68,15 +68,17 @@ func (s *server) command(ctx context.Context, line string) error {
 	}
 }
 
-// pass advances the functions' clock by d, with the sweeps that the schedule would run in that time. Before each step it
-// waits until the queue is idle.
+// pass advances the functions' clock by d, with the sweeps and the delayed jobs that would run in that time. Before each step
+// it waits until the queue is idle.
 func (s *server) pass(ctx context.Context, d time.Duration) error {
 	const quiet = 10 * time.Millisecond // twice the longest delay of a frame in the emulator
 	for ; d > 0; d -= stackspec.ScheduleEvery {
 		if err := s.settle(ctx, quiet); err != nil {
 			return err
 		}
-		s.ahead.Add(int64(min(d, stackspec.ScheduleEvery)))
+		step := min(d, stackspec.ScheduleEvery)
+		s.ahead.Add(int64(step))
+		s.stack.Queues.Advance(step)
 		s.api.EndExpired()
 		if err := s.stack.Sweep(); err != nil {
 			return err

@@ -169,6 +169,20 @@ func TestWill_WaitsOutASuspension(t *testing.T) {
 	})
 }
 
+// A revocation, like the end of a suspension, restarts the lifetime of a namespace. Only the latter has kept the device out.
+func TestWill_IgnoresARevocation(t *testing.T) {
+	inBubble(t, func(t *testing.T, w *world) {
+		d := w.device()
+		told, revoked := d.openPhone(), d.openPhone()
+		d.stop()
+		w.Sleep(time.Minute)
+		_, err := w.operator().Revoke(t.Context(), admin.Request{ID: d.id, Peer: revoked.key.Hex()})
+		w.must(err)
+		w.Sleep(willAfter - time.Minute + alarmLateness)
+		told.wantIDs([]string{willName})
+	})
+}
+
 // The backup has a will that the phone has got since, and would drop as a copy.
 func TestWill_IsReplacedAfterARestore(t *testing.T) {
 	inBubble(t, func(t *testing.T, w *world) {

@@ -21,7 +21,7 @@ var rounds = flag.Int("rounds", 1, "how often TestAskToPush measures each case")
 func TestAskToPush(t *testing.T) {
 	shortform.Skip(t)
 	c, s := subscribedComputer(t, 2**rounds, "--messages-per-minute", "0", "--connections-per-ip", "0")
-	c.pairWith("phone", harness.PhoneOptions{Subscription: s.token}).Sleep()
+	c.pairWith("phone", harness.PhoneOptions{Subscription: s.Token}).Sleep()
 
 	for _, tt := range []struct {
 		name   string

@@ -3,14 +3,7 @@
 package ask
 
 import (
-	"crypto/aes"
-	"crypto/cipher"
-	"crypto/ecdh"
-	"crypto/hkdf"
-	"crypto/rand"
-	"crypto/sha256"
 	"crypto/tls"
-	"encoding/base64"
 	"encoding/hex"
 	"encoding/json"
 	"flag"
@@ -33,8 +26,7 @@ var prompts = flag.Int("prompts", 2, "how many prompts TestPromptsToPush asks")
 
 // subscription is a Web Push subscription at a service on loopback.
 type subscription struct {
-	token  string
-	key    *ecdh.PrivateKey
+	harness.Subscriber
 	pushes chan pushed
 }
 
@@ -47,7 +39,7 @@ type pushed struct {
 // SSL_CERT_FILE, which Go ignores on macOS.
 func subscribedComputer(t *testing.T, room int, flags ...string) (*computer, subscription) {
 	cert := rig.NewCertificate(t)
-	s := subscription{key: must(ecdh.P256().GenerateKey(rand.Reader)), pushes: make(chan pushed, room)}
+	s := subscription{pushes: make(chan pushed, room)}
 	service := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		at := time.Now()
 		body, _ := io.ReadAll(r.Body)
@@ -65,25 +57,17 @@ func subscribedComputer(t *testing.T, room int, flags ...string) (*computer, sub
 	binary := rig.Build(t)
 	c := computerAt(t, rig.Binary(t, binary, append(flags, "--web-push-hosts", service.Listener.Addr().String())...))
 	c.binary = binary
-	encode := base64.RawURLEncoding.EncodeToString
-	s.token = fmt.Sprintf(`{"endpoint":"%s/push","keys":{"p256dh":%q,"auth":%q}}`, service.URL, encode(s.key.PublicKey().Bytes()), encode(make([]byte, 16)))
+	s.Subscriber = harness.NewSubscriber(t, service.URL+"/push")
 	return c, s
 }
 
-// text decrypts a push as a browser does (RFC 8291), and the message in it as the service worker does.
-func (s subscription) text(p pushed, phone *skald.Client) string {
-	salt := p.body[:16]
-	sender := p.body[21:86]
-	record := p.body[86:]
-	secret := must(s.key.ECDH(must(ecdh.P256().NewPublicKey(sender))))
-	ikm := must(hkdf.Key(sha256.New, secret, make([]byte, 16), "WebPush: info\x00"+string(s.key.PublicKey().Bytes())+string(sender), 32))
-	aead := must(cipher.NewGCM(must(aes.NewCipher(must(hkdf.Key(sha256.New, ikm, salt, "Content-Encoding: aes128gcm\x00", 16))))))
-	doc := must(aead.Open(nil, must(hkdf.Key(sha256.New, ikm, salt, "Content-Encoding: nonce\x00", 12)), record, nil))
+// text decrypts the message in a push, as the service worker does.
+func (s subscription) text(t *testing.T, p pushed, phone *skald.Client) string {
 	var message struct {
 		N string
 		C []byte
 	}
-	if json.NewDecoder(strings.NewReader(string(doc))).Decode(&message) != nil || message.C == nil {
+	if json.Unmarshal(s.Open(t, p.body), &message) != nil || message.C == nil {
 		return ""
 	}
 	agent, _ := phone.Agent()
@@ -99,7 +83,7 @@ func TestPromptsToPush(t *testing.T) {
 		t.Skip("builds a binary")
 	}
 	c, s := subscribedComputer(t, *prompts)
-	a := c.pairWith("phone", harness.PhoneOptions{Subscription: s.token})
+	a := c.pairWith("phone", harness.PhoneOptions{Subscription: s.Token})
 	a.Sleep()
 
 	var times []time.Duration
@@ -113,8 +97,8 @@ func TestPromptsToPush(t *testing.T) {
 		select {
 		case p := <-s.pushes:
 			times = append(times, p.at.Sub(began).Round(100*time.Microsecond))
-			if !strings.Contains(s.text(p, a.Client), title) || len(p.body) > 3000 {
-				t.Errorf("the push for %q has %d bytes, and says %q, want the title within 3000 bytes", title, len(p.body), s.text(p, a.Client))
+			if !strings.Contains(s.text(t, p, a.Client), title) || len(p.body) > 3000 {
+				t.Errorf("the push for %q has %d bytes, and says %q, want the title within 3000 bytes", title, len(p.body), s.text(t, p, a.Client))
 			}
 		case <-time.After(harness.Patience):
 			t.Fatalf("no push came: %v", ask)
