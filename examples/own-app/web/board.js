@@ -38,11 +38,12 @@ async function update(change) {
 }
 
 /**
- * Returns the words for a message of the computer.
- * @param {Payload} payload
+ * Returns the words for a message of the computer, also for one that has no text, or that a push has not carried.
+ * @param {Partial<Payload>} [payload]
  */
-export function textOf({ kind, text, offline_since: since }) {
-  if (kind !== "will_end") return String(text);
+export function textOf({ kind, text, offline_since: since } = {}) {
+  if (kind === "will") return String(text ?? "The computer is offline.");
+  if (kind !== "will_end") return String(text ?? "A message is waiting.");
   // An end that the client has inferred from the computer's presence has no time.
   return typeof since === "number" ? `The computer is back. It went offline on ${new Date(since).toLocaleString()}.` : "The computer is back.";
 }

@@ -74,7 +74,7 @@ test("a closed page rings when the computer's plug is pulled, when it is back, a
   await second.inspect("own-app-will");
   await second.close();
 
-  startBackend(t, BACKENDS.Python, stack.url);
+  const restarted = startBackend(t, BACKENDS.Python, stack.url);
   await until(() => phone.notifications(page), (all) => all.at(-1).startsWith("Own app: The computer is back. It went offline on "));
   const third = await phone.open(page);
   await third.shows("#absence", "The computer is back.");
@@ -101,7 +101,17 @@ test("a closed page rings when the computer's plug is pulled, when it is back, a
   await fourth.shows("#absence", "The computer is back.");
   assert.deepEqual(await fourth.texts("#notices li"), [`Own app: <b>${OFFLINE}</b>`, "Your payment has failed."]);
   await fourth.inspect("own-app-notices");
+  const withoutBody = await fourth.page.evaluate(async () => (await import("./board.js")).textOf({ kind: "will" }));
   await fourth.close();
+
+  // The last message of the recipe for files has no text, and a will needs none.
+  restarted.interrupt();
+  await restarted.status();
+  await invoke(stack, { do: "resume", ids: [id] });
+  const child = startChild(t, stack.url);
+  await child.call("send", { phone: (await child.call("status")).phones[0].phone, kind: "file" });
+  const later = await until(async () => (await phone.notifications(page)).slice(shown.length), (all) => all.length > 0);
+  assert.deepEqual([later[0], withoutBody], ["Own app: A message is waiting.", OFFLINE]);
 });
 
 test("the backends in Node and Go declare the will too, and so does the recipe's web server", async (t) => {
