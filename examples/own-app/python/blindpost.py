@@ -29,7 +29,9 @@ def will_flags(after: float, body: dict[str, Any]) -> list[str]:
 
     A start without them withdraws the will. If it is not in force, `next` returns a warning with the reason "no_will".
     """
-    return ["--will-after", f"{after}s", "--will-body", json.dumps(body, allow_nan=False)]
+    # Escapes would count for the limit of 1 KiB. With fsdecode, the child gets UTF-8 in any locale.
+    encoded = json.dumps(body, ensure_ascii=False, allow_nan=False).encode()
+    return ["--will-after", f"{after}s", "--will-body", os.fsdecode(encoded)]
 
 
 class Blindpost:

@@ -2,9 +2,9 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { startPhone, tls } from "./app-rig.mjs";
+import { startPhone, tls, work } from "./app-rig.mjs";
 import { block, fetchEvent, forgetState, newPhone, pairPhone, startBackend, startChild, startWebServer } from "./backend-rig.mjs";
-import { startLocalStack } from "./npm-rig.mjs";
+import { run, startLocalStack } from "./npm-rig.mjs";
 import { pushService } from "./push-service.mjs";
 import { root, startProgram, until } from "./rig.mjs";
 
@@ -163,4 +163,15 @@ test("both backends report that the will is not in force, as for a seventeenth p
     backend.interrupt();
     assert.equal(await backend.status(), 0, backend.output());
   }
+});
+
+test("both wrappers pass a will's text as UTF-8, because escapes would count for its 1 KiB", async () => {
+  const body = { text: "Котёл недоступен. ".repeat(20) };
+  const { willFlags } = await import(`${work}/examples/own-app/node/blindpost.mjs`);
+  // In this locale Python cannot encode the text for a command line by itself.
+  const inPython = run("env", "LC_ALL=C", "PYTHONUTF8=0", "PYTHONPATH=examples/own-app/python", "python3", "-c", `
+import json, subprocess
+from blindpost import will_flags
+subprocess.run(["printf", "%s\\n", *will_flags(180, json.loads(bytes.fromhex("${Buffer.from(JSON.stringify(body)).toString("hex")}")))])`);
+  for (const flags of [willFlags({ after: 180, body }).join("\n"), inPython]) assert.ok(flags.includes(body.text), flags);
 });
