@@ -24,6 +24,8 @@ test("the recipe's invitation admits the phone whose digits the owner sees, and 
 print("ready")
 while (event := relay.call("next")).get("kind") != "stop":
     handle_invitation(relay, event, "${owner.phone}")
+    if event["type"] == "pairing":  # each reconnect repeats it
+        handle_invitation(relay, event, "${owner.phone}")
     if event["type"] == "message":
         relay.call("ack", id=event["id"])
         print("handled", event["kind"])
