@@ -2,9 +2,9 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { startPhone, tls } from "./app-rig.mjs";
+import { startPhone, tls, work } from "./app-rig.mjs";
 import { block, fetchEvent, forgetState, newPhone, pairPhone, startBackend, startChild, startWebServer } from "./backend-rig.mjs";
-import { startLocalStack } from "./npm-rig.mjs";
+import { run, startLocalStack } from "./npm-rig.mjs";
 import { pushService } from "./push-service.mjs";
 import { root, startProgram, until } from "./rig.mjs";
 
@@ -74,7 +74,7 @@ test("a closed page rings when the computer's plug is pulled, when it is back, a
   await second.inspect("own-app-will");
   await second.close();
 
-  startBackend(t, BACKENDS.Python, stack.url);
+  const restarted = startBackend(t, BACKENDS.Python, stack.url);
   await until(() => phone.notifications(page), (all) => all.at(-1).startsWith("Own app: The computer is back. It went offline on "));
   const third = await phone.open(page);
   await third.shows("#absence", "The computer is back.");
@@ -101,7 +101,17 @@ test("a closed page rings when the computer's plug is pulled, when it is back, a
   await fourth.shows("#absence", "The computer is back.");
   assert.deepEqual(await fourth.texts("#notices li"), [`Own app: <b>${OFFLINE}</b>`, "Your payment has failed."]);
   await fourth.inspect("own-app-notices");
+  const withoutBody = await fourth.page.evaluate(async () => (await import("./board.js")).textOf({ kind: "will" }));
   await fourth.close();
+
+  // The last message of the recipe for files has no text, and a will needs none.
+  restarted.interrupt();
+  await restarted.status();
+  await invoke(stack, { do: "resume", ids: [id] });
+  const child = startChild(t, stack.url);
+  await child.call("send", { phone: (await child.call("status")).phones[0].phone, kind: "file" });
+  const later = await until(async () => (await phone.notifications(page)).slice(shown.length), (all) => all.length > 0);
+  assert.deepEqual([later[0], withoutBody], ["Own app: A message is waiting.", OFFLINE]);
 });
 
 test("the backends in Node and Go declare the will too, and so does the recipe's web server", async (t) => {
@@ -153,4 +163,15 @@ test("both backends report that the will is not in force, as for a seventeenth p
     backend.interrupt();
     assert.equal(await backend.status(), 0, backend.output());
   }
+});
+
+test("both wrappers pass a will's text as UTF-8, because escapes would count for its 1 KiB", async () => {
+  const body = { text: "Котёл недоступен. ".repeat(20) };
+  const { willFlags } = await import(`${work}/examples/own-app/node/blindpost.mjs`);
+  // In this locale Python cannot encode the text for a command line by itself.
+  const inPython = run("env", "LC_ALL=C", "PYTHONUTF8=0", "PYTHONPATH=examples/own-app/python", "python3", "-c", `
+import json, subprocess
+from blindpost import will_flags
+subprocess.run(["printf", "%s\\n", *will_flags(180, json.loads(bytes.fromhex("${Buffer.from(JSON.stringify(body)).toString("hex")}")))])`);
+  for (const flags of [willFlags({ after: 180, body }).join("\n"), inPython]) assert.ok(flags.includes(body.text), flags);
 });
