@@ -319,7 +319,7 @@ func TestTagsAreNotUsedAgain(t *testing.T) {
 	free := tag{3, 3, 3, 3}
 	r := &roster{Viewers: []viewer{{Tag: used}}, Told: []tag{told}}
 	random := bytes.NewReader(slices.Concat(used[:], told[:], free[:]))
-	d := New(relay.New(relay.Options{Random: io.MultiReader(bytes.NewReader(make([]byte, 8)), random)}), Options{})
+	d := New(relay.New(relay.Options{Now: time.Now, Random: io.MultiReader(bytes.NewReader(make([]byte, 8)), random)}), Options{})
 	if got, err := d.attacher.newTag(r); err != nil || got != free {
 		t.Errorf("newTag = %v, %v, want %v", got, err, free)
 	}
