@@ -91,7 +91,7 @@ async function firstRun(t, stage) {
   const link = await pairing.says(LINK);
   const tab = await openOnDesktop(phone, link);
   await tab.pair(pairing);
-  assert.doesNotMatch(pairing.output(), /cannot\s+ring|Careful|QR/);
+  assert.doesNotMatch(pairing.output().replace(link, ""), /cannot\s+ring|Careful|QR/); // the link has random letters
   await tab.shows("#hint-remedy", "Allow notifications");
   await phone.permit(link, "granted");
   await tab.page.$eval("#hint-remedy", (button) => button.click());
